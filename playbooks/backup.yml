@@ -9,9 +9,10 @@
 - name: Require a healthy cluster
   ansible.builtin.import_playbook: internal/require_healthy.yml
 
-- name: Refuse an unconfirmed outage
+- name: Refuse an outage or a loss that was not accepted
   hosts: db:&up
   any_errors_fatal: true
+  become: true
   gather_facts: false
   tasks:
     - name: Check that a standby can take over during the restart
@@ -22,6 +23,9 @@
           NoStandby: {{ inventory_hostname }} is the only node, so the database is unavailable while PostgreSQL restarts. Nothing was
           changed. HINT: add a node (primacy_node_count), or accept a few seconds of downtime with --accept-outage
           (-e backup_without_standby=true).
+
+    - name: Check what the switchover loses
+      ansible.builtin.include_role: {name: backup, tasks_from: losses}
 
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
@@ -49,10 +53,6 @@
       ansible.builtin.group_by:
         key: backup_{{ 'due' if backup__due.stdout == 't' else 'current' }}
       changed_when: false
-
-    - name: Name what the switchover loses
-      ansible.builtin.include_role: {name: rolling, tasks_from: losses}
-      when: backup__due.stdout == 't'
 
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml

@@ -55,7 +55,7 @@
       ansible.builtin.include_role: {name: scaling, tasks_from: check_memory}
       when: primacy_role == 'db'
 
-    - name: Name what the switchover loses
+    - name: Check what the switchover loses
       ansible.builtin.include_role: {name: rolling, tasks_from: losses, apply: {become: true}}
       when: primacy_role == 'db'
 

@@ -30,7 +30,6 @@
     rolling_hosts: update_restarting
     rolling_role: update
     rolling_tasks: restart
-    rolling_keeps_slots: "{{ not update_lose_logical_slots | default(false) | bool }}"
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml

@@ -17,7 +17,7 @@
         key: shrink_{{ 'surplus' if inventory_hostname in primacy_surplus else 'stays' }}
       changed_when: false
 
-    - name: Name what the switchover loses
+    - name: Check what the switchover loses
       ansible.builtin.include_role: {name: rolling, tasks_from: losses, apply: {become: true}}
       when: inventory_hostname in primacy_surplus and inventory_hostname in groups['up'] | default([])
 

@@ -56,7 +56,6 @@
     rolling_hosts: update_nodes_due
     rolling_role: update
     rolling_tasks: host
-    rolling_keeps_slots: "{{ not update_lose_logical_slots | default(false) | bool }}"
 
 - name: Resize the pools, and lower settings
   ansible.builtin.import_playbook: internal/update_limits.yml

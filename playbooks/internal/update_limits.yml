@@ -57,5 +57,4 @@
     rolling_hosts: update_lower
     rolling_role: update
     rolling_tasks: host
-    rolling_keeps_slots: "{{ not update_lose_logical_slots | default(false) | bool }}"
     update__lower: true

@@ -6,7 +6,7 @@
     arguments:
       step: check_losses
       node: "{{ inventory_hostname }}"
-      keeps_slots: "{{ rolling_keeps_slots | bool }}"
+      loses_slots: "{{ rolling_lose_logical_slots | bool }}"
       loses_unlogged: "{{ rolling_lose_unlogged_rows | bool }}"
   register: rolling__losses
   check_mode: false

@@ -28,4 +28,4 @@ argument_specs:
         type: bool
         description:
           - Go on although the switchover loses logical replication slots.
-          - Read by `primacy update`, `restart` and `maintain`.
+          - Read by every playbook that switches over, and by `replace`, `maintain` and `rotate`.

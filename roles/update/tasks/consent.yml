@@ -17,10 +17,8 @@
       'in strict mode with two nodes, commits wait' }} while PostgreSQL or a host restarts. Nothing was installed or restarted. HINT: add a
       node (primacy_node_count), or accept the outage with --accept-outage (-e update_without_standby=true).
 
-- name: Name what the switchover loses, and refuse to lose logical replication slots
+- name: Check what the switchover loses
   ansible.builtin.include_role:
     name: rolling
     tasks_from: losses
-  vars:
-    rolling_keeps_slots: "{{ not update_lose_logical_slots | default(false) | bool }}"
   when: update__found.primary and update__found.due

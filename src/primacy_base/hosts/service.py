@@ -54,7 +54,7 @@ SLOTS_LOST, ROWS_LOST = "LogicalSlotsLost", "UnloggedRowsLost"
 CONSENT_HINTS = {
     SLOTS_LOST: (
         "From PostgreSQL 17 on, see `primacy explain LogicalSlotsAtRisk`. To accept that their consumers must"
-        " resynchronize, add -e update_lose_logical_slots=true, or run `primacy switchover` first."
+        " resynchronize, add --lose-logical-slots, or -e update_lose_logical_slots=true for a playbook."
     ),
     ROWS_LOST: (
         "`ALTER TABLE … SET LOGGED` keeps a table. To accept the loss once, add --lose-unlogged-rows, or"
@@ -64,41 +64,39 @@ CONSENT_HINTS = {
 }
 
 
-def foresee() -> Json:
-    """Return the `SwitchoverLoss` of a switchover now. The status stands in for a dry run that fails."""
-    checked = _ask("switchover", "--dry-run")
-    return asdict(SwitchoverLoss.of(checked if "standbys" in checked else _status()))
+def foresee(loses_slots: bool) -> Json:
+    """Return the `SwitchoverLoss` of a switchover. Failover slots that must be kept get time to be ready."""
+    for _ in poll(0 if loses_slots else SLOTS_S, 5 * POLL_S):
+        checked = _ask("switchover", "--dry-run")
+        loss = SwitchoverLoss.of(checked if "standbys" in checked else _status())  # if the dry run fails
+        if loss.slots or not loss.synchronizing:
+            break
+    return asdict(loss)
 
 
-def check_losses(node: str, keeps_slots: bool, loses_unlogged: bool) -> Json:
-    """Name what a switchover from `node` would lose, or refuse that. Failover slots get time to be ready."""
+def check_losses(node: str, loses_slots: bool, loses_unlogged: bool) -> Json:
+    """Name what a switchover from `node` would lose, or refuse that."""
     status = agent_status()
     if not status or status["holder"] != node:
         return {"lines": []}
 
-    for _ in poll(SLOTS_S if keeps_slots else 0, 5 * POLL_S):
-        loss = SwitchoverLoss(**foresee())
-        if loss.slots or not loss.synchronizing:
-            break
-
-    consequence = "Nothing was installed or restarted"
-    if keeps_slots and loss.slots_at_risk:
-        slots = ", ".join(loss.slots_at_risk)
-        message = f"the switchover would lose the logical replication slots {slots}. {consequence}."
-        raise Failure(SLOTS_LOST, message, CONSENT_HINTS[SLOTS_LOST])
-    if not loses_unlogged:
-        require_no_unlogged_loss(loss, consequence)
+    loss = SwitchoverLoss(**foresee(loses_slots))
+    require_consent(loss, loses_slots, loses_unlogged, "Nothing was installed or restarted")
     return {"lines": loss.lines()}
 
 
-def require_no_unlogged_loss(loss: SwitchoverLoss, consequence: str) -> None:
-    """Raise Failure if the switchover needs consent. The agent would refuse it too, but only at its turn."""
-    if emptied := loss.unlogged_loss():
+def require_consent(loss: SwitchoverLoss, loses_slots: bool, loses_unlogged: bool, consequence: str) -> None:
+    """Raise Failure if the switchover lacks consent. The agent would refuse it too, but only at its turn."""
+    if loss.slots_at_risk and not loses_slots:
+        slots = ", ".join(loss.slots_at_risk)
+        message = f"the switchover would lose the logical replication slots {slots}. {consequence}."
+        raise Failure(SLOTS_LOST, message, CONSENT_HINTS[SLOTS_LOST])
+    if (emptied := loss.unlogged_loss()) and not loses_unlogged:
         raise Failure(ROWS_LOST, f"the switchover {emptied}. {consequence}.", CONSENT_HINTS[ROWS_LOST])
 
 
 def switch_over(
-    node: str, reason: str, keeps_slots: bool, loses_unlogged: bool, max_wait_s: float | None = None
+    node: str, reason: str, loses_slots: bool, loses_unlogged: bool, max_wait_s: float | None = None
 ) -> Json:
     """If `node` is the primary, hand over to a standby, and wait until that serves. Runs on any node."""
     before = _status()
@@ -106,9 +104,12 @@ def switch_over(
         return {"changed": False, "lost_slots": []}
 
     options = ["--yes", f"--reason={reason[:LONGEST_REASON]}"]
-    if keeps_slots:
+    if not loses_slots:  # 0.4.0 refuses only with this
         options.append("--keep-slots")
-    variables = {"PRIMACY_LOSE_UNLOGGED_ROWS": str(loses_unlogged)}  # the previous release has no such option
+    variables = {  # 0.4.0 has no such options
+        "PRIMACY_LOSE_LOGICAL_SLOTS": str(loses_slots),
+        "PRIMACY_LOSE_UNLOGGED_ROWS": str(loses_unlogged),
+    }
     outcome = _repeat_switchover(node, options, variables, max_wait_s)
 
     # The old primary need not rejoin, but only then can it drain.

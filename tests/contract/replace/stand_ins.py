@@ -143,6 +143,7 @@ class Shop(Cluster):
                 assert not self.unlogged_tables or "PRIMACY_LOSE_UNLOGGED_ROWS=True" in argv, (
                     "it would refuse"
                 )
+                assert not self.slots or "--keep-slots" not in argv, "it would refuse"
                 self.holder = self._status()["sync"]["members"][0]
                 self.switchovers += 1
                 return Result(name, 0, json.dumps({"lost_logical_slots": self.slots}).encode(), "")

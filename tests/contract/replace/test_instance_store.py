@@ -4,6 +4,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from primacy.cli.hosts.replacement.resize import Resize
+from primacy.cli.hosts.switchover import NO_CONSENT
 from primacy.controller import data_volumes, instance_store, replacement, stop_instance, terminate_instances
 from primacy.controller.power import Power
 from primacy_base.common.errors import Failure
@@ -82,12 +83,12 @@ def test_a_replacement_that_cannot_work_changes_nothing(shop):
 
 def test_an_interrupted_resize_continues_and_replaces_each_node_once(shop):
     shop.variables["primacy_instance_types"] = {"db": "m5d.xlarge"}
-    assert Resize.of(shop, (), loses_unlogged=False).nodes == ["db2", "db3", "db1"]
+    assert Resize.of(shop, (), NO_CONSENT).nodes == ["db2", "db3", "db1"]
 
     with shop.killed_after(12):
-        Resize.of(shop, (), loses_unlogged=False).perform()
-    assert Resize.of(shop, (), loses_unlogged=False).nodes
-    Resize.of(shop, (), loses_unlogged=False).perform()
+        Resize.of(shop, (), NO_CONSENT).perform()
+    assert Resize.of(shop, (), NO_CONSENT).nodes
+    Resize.of(shop, (), NO_CONSENT).perform()
 
     assert {one["InstanceType"] for one in shop.instances().values()} == {"m5d.xlarge"}
     assert (len(shop.account.calls("RunInstances")), shop.switchovers) == (6, 1)

@@ -305,18 +305,20 @@ def test_a_dead_node_that_returns_after_the_plan_stays(build, monkeypatch):
 
 
 @pytest.mark.guard
-def test_the_plan_names_what_the_switchover_loses_and_yes_accepts_only_the_slots(build):
+def test_the_plan_names_what_the_switchover_loses_and_yes_accepts_none_of_it(build):
     shop = build(2)
     shop.slots = ["billing_cdc"]
     shop.unlogged_tables = ["shop.public.carts"]
-
-    for words, is_named in (("db2", False), ("db1", True), ("--all", True)):
-        assert shop.replace(words, "--lose-unlogged-rows") == ""
-        assert ("billing_cdc" in shop.output, "shop.public.carts" in shop.output) == (is_named, is_named)
+    slots, rows = "--lose-logical-slots", "--lose-unlogged-rows"
 
     before = shop.ids()
     for words in ("db1", "--all"):
-        assert (shop.replace(words, "--yes"), shop.switchovers, shop.ids()) == ("UnloggedRowsLost", 0, before)
+        for option, error in ((rows, "LogicalSlotsLost"), (slots, "UnloggedRowsLost")):
+            assert (shop.replace(words, "--yes", option), shop.switchovers, shop.ids()) == (error, 0, before)
 
-    assert (shop.replace("db1", "--yes", "--lose-unlogged-rows"), shop.switchovers) == ("", 1)
+    for words, is_named in (("db2", False), ("db1", True), ("--all", True)):
+        assert shop.replace(words, slots, rows) == ""
+        assert ("billing_cdc" in shop.output, "shop.public.carts" in shop.output) == (is_named, is_named)
+
+    assert (shop.replace("db1", "--yes", slots, rows), shop.switchovers) == ("", 1)
     assert "billing_cdc are lost" in shop.output

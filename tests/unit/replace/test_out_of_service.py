@@ -30,7 +30,7 @@ def error_of(agents, host, step, **arguments):
 
 
 def switch_over(agents, **changes):
-    arguments = {"node": "db1", "reason": "test", "keeps_slots": False, "loses_unlogged": False}
+    arguments = {"node": "db1", "reason": "test", "loses_slots": False, "loses_unlogged": False}
     return error_of(agents, "db2", service.switch_over, **arguments | changes)
 
 
@@ -115,10 +115,10 @@ def test_no_other_primary_is_switched_over():
 def test_the_agent_gets_the_consent_and_the_time_limit(is_given):
     agents = Agents()
 
-    switch_over(agents, keeps_slots=is_given, loses_unlogged=is_given, max_wait_s=60 if is_given else None)
+    switch_over(agents, loses_slots=is_given, loses_unlogged=is_given, max_wait_s=60 if is_given else None)
 
-    words = {"--keep-slots", "PRIMACY_LOSE_UNLOGGED_ROWS=True", "--max-wait=60"}
-    assert words & {*agents.switchovers[0]} == (words if is_given else set())
+    words = {"PRIMACY_LOSE_LOGICAL_SLOTS=True", "PRIMACY_LOSE_UNLOGGED_ROWS=True", "--max-wait=60"}
+    assert (words | {"--keep-slots"}) & {*agents.switchovers[0]} == (words if is_given else {"--keep-slots"})
 
 
 @pytest.mark.parametrize(

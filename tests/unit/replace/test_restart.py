@@ -11,6 +11,7 @@ from primacy.cli.cluster.connection import Result
 from primacy.cli.cluster.inventory import Host
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.hosts import restart
+from primacy.cli.hosts.switchover import NO_CONSENT
 
 pytestmark = pytest.mark.guard
 
@@ -62,7 +63,7 @@ def steps(parts):
     ],
 )
 def test_a_host_hands_over_its_work_before_it_stops(parts, name, before):
-    restart.Restarter(parts.cluster).stop(HOSTS[name], ())
+    restart.Restarter(parts.cluster).stop(HOSTS[name], (), NO_CONSENT)
 
     assert steps(parts) == [*before, "ec2.stop_instances"]
     parts.ec2.stop_instances.assert_called_once_with(InstanceIds=[f"i-{name}"])
@@ -77,7 +78,7 @@ def test_the_primary_runs_on_if_no_standby_takes_over(parts, fault):
     else:
         parts.lease.side_effect = lambda *_: {"holder": "db1"}
 
-    error = error_of(restart.Restarter(parts.cluster).stop, HOSTS["db1"], ())
+    error = error_of(restart.Restarter(parts.cluster).stop, HOSTS["db1"], (), NO_CONSENT)
 
     assert error == ("AgentRefused" if fault == "refused" else "RestartFailed")
     parts.ec2.stop_instances.assert_not_called()
@@ -86,7 +87,7 @@ def test_the_primary_runs_on_if_no_standby_takes_over(parts, fault):
 def test_a_standby_whose_stop_is_refused_serves_again(parts):
     parts.ec2.stop_instances.side_effect = Failure("AwsCallFailed", "refused")
     restarter = restart.Restarter(parts.cluster)
-    error_of(restarter.stop, HOSTS["db2"], ())
+    error_of(restarter.stop, HOSTS["db2"], (), NO_CONSENT)
 
     (safeguard,) = restarter.left_stopped()
     safeguard.restore()
@@ -99,7 +100,7 @@ def test_a_host_gets_its_work_back_after_ctrl_c_while_it_hands_that_over(parts, 
     parts.node.take_out.side_effect = parts.egress.move_away.side_effect = KeyboardInterrupt
     restarter = restart.Restarter(parts.cluster)
     with pytest.raises(KeyboardInterrupt):
-        restarter.stop(HOSTS[name], ())
+        restarter.stop(HOSTS[name], (), NO_CONSENT)
 
     (safeguard,) = restarter.left_stopped()
     safeguard.restore()
@@ -109,7 +110,7 @@ def test_a_host_gets_its_work_back_after_ctrl_c_while_it_hands_that_over(parts, 
 
 def test_a_nat_instance_that_a_failure_has_left_stopped_gets_its_routes_back(parts):
     restarter = restart.Restarter(parts.cluster)
-    restarter.stop(HOSTS["nat-a"], ())
+    restarter.stop(HOSTS["nat-a"], (), NO_CONSENT)
 
     (safeguard,) = restarter.left_stopped()
     safeguard.restore()
@@ -122,6 +123,6 @@ def test_a_primary_on_instance_store_is_refused_before_its_switchover(parts, mon
     local = [instance(name, tags={"primacy:storage": "instance-store"}) for name in HOSTS]
     monkeypatch.setattr(restart.read_cluster, "instances", lambda *_: local)
 
-    error = error_of(restart.Restarter(parts.cluster).stop, HOSTS["db1"], ())
+    error = error_of(restart.Restarter(parts.cluster).stop, HOSTS["db1"], (), NO_CONSENT)
 
     assert (error, steps(parts)) == ("StopWouldErase", [])

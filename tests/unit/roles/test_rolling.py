@@ -36,9 +36,8 @@ KEEPING_SLOTS = f"""
   gather_facts: false
   tasks:
     - ansible.builtin.include_role: {{name: rolling, tasks_from: losses}}
-      vars: {{rolling_keeps_slots: true}}
 - ansible.builtin.import_playbook: {ROLES.parent}/playbooks/internal/rolling.yml
-  vars: {{rolling_hosts: db1, rolling_role: step, rolling_tasks: main, rolling_keeps_slots: true}}
+  vars: {{rolling_hosts: db1, rolling_role: step, rolling_tasks: main}}
 """
 
 
@@ -69,7 +68,7 @@ def roll(place, *faults, play=PLAY):
 
 
 def test_the_primary_comes_last_and_after_a_switchover(tmp_path):
-    order = "drain db2 undrain drain db3 undrain switchover drain db1 undrain"
+    order = "drain db2 undrain drain db3 undrain keep switchover drain db1 undrain"
     assert roll(tmp_path) == (True, order.split())
 
 
@@ -78,7 +77,7 @@ def test_a_node_whose_agent_does_not_answer_is_not_taken_for_a_standby(tmp_path)
 
 
 def test_a_node_that_is_the_primary_again_after_its_switchover_is_not_stopped(tmp_path):
-    order = "drain db2 undrain drain db3 undrain switchover"
+    order = "drain db2 undrain drain db3 undrain keep switchover"
     assert roll(tmp_path, "stuck") == (False, order.split())
 
 

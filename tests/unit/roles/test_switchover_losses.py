@@ -63,3 +63,36 @@ def test_with_consent_the_slots_and_unlogged_tables_are_named():
 
     said = str([call.arg("msg") for call in play.called("debug")])
     assert (play.error, "cdc" in said, "shop.public.carts" in said) == ("", True, True)
+
+
+def lacking_a_slot(modules=None, variables=None, **extra):
+    agents = Agents(NODES, answers={"dry-run": [{"target": "db2", "standbys": standbys(db2=["cdc"])}]})
+    modules = {"service": agents.module(service.run_step), **(modules or {})}
+    return Play(
+        {"db": NODES, "up": NODES}, {"primacy_node_count": 3, **(variables or {})}, modules, extra=extra
+    )
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("extra", "error"), [({}, "LogicalSlotsLost"), ({"update_lose_logical_slots": "true"}, "")]
+)
+def test_the_check_of_every_playbook_refuses_to_lose_a_slot(extra, error):
+    assert lacking_a_slot(**extra).run_role("rolling", "losses", hosts="db").error == error
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("archive_mode", "is_wanted", "error"),
+    [
+        ("off", True, "LogicalSlotsLost"),
+        ("on", False, "LogicalSlotsLost"),
+        ("on", True, ""),
+        ("off", False, ""),
+    ],
+)
+def test_backups_are_not_switched_if_the_restart_would_lose_a_slot(archive_mode, is_wanted, error):
+    commands = {"primacy_backup_commands": {"archive": "push"} if is_wanted else {}}
+    play = lacking_a_slot({"command": {"stdout": archive_mode}}, commands)
+
+    assert play.run_role("backup", "losses", hosts="db").error == error

@@ -42,7 +42,7 @@ RENDER_TIMEOUT_S = 120.0
 RENDER_AGAIN_TIMEOUT_S = 20.0  # shorter, because the last result can stand in
 SETTINGS = (  # without the roles' defaults
     *("primacy_maintenance_window", "cluster_secrets_renew_days", "primacy_auto_replace"),
-    *("primacy_lose_unlogged_rows", "primacy_reader_balancer"),
+    *("primacy_lose_unlogged_rows", "update_lose_logical_slots", "primacy_reader_balancer"),
     *("primacy_auto_replace_after_min", "primacy_secrets", "primacy_iam_prefix", "primacy_tags"),
     *("primacy_move_in", "primacy_storage"),
 )

@@ -10,7 +10,14 @@ from primacy.cli.cluster import inventory_files
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.errors import Failure
 from primacy.cli.shared import procedure
-from primacy.cli.shared.procedure import Procedure, accepted, in_turn, outage_option
+from primacy.cli.shared.procedure import (
+    Procedure,
+    accepted,
+    accepted_losses,
+    in_turn,
+    loss_options,
+    outage_option,
+)
 from primacy.cli.shared.verbs import CHANGE, REPORT, verb
 from primacy_base.inventory import defaults
 from primacy_base.inventory.features import is_true
@@ -26,19 +33,23 @@ def restore_test(cluster: Cluster, _extra: Sequence[str], *, to: str | None) -> 
 
 @procedure.command("enable")
 @outage_option
-def enable(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool) -> Procedure:
+@loss_options
+def enable(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool, **losses: bool) -> Procedure:
     """Turn backups on, after you have set `primacy_backup: true`. PostgreSQL restarts."""
-    return _switch(cluster, extra, is_wanted=True, accept_outage=accept_outage)
+    return _switch(cluster, extra, is_wanted=True, accept_outage=accept_outage, **losses)
 
 
 @procedure.command("disable")
 @outage_option
-def disable(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool) -> Procedure:
+@loss_options
+def disable(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool, **losses: bool) -> Procedure:
     """Turn backups off, after you have set `primacy_backup: false`. PostgreSQL restarts."""
-    return _switch(cluster, extra, is_wanted=False, accept_outage=accept_outage)
+    return _switch(cluster, extra, is_wanted=False, accept_outage=accept_outage, **losses)
 
 
-def _switch(cluster: Cluster, extra: Sequence[str], *, is_wanted: bool, accept_outage: bool) -> Procedure:
+def _switch(
+    cluster: Cluster, extra: Sequence[str], *, is_wanted: bool, accept_outage: bool, **losses: bool
+) -> Procedure:
     """The playbook follows the inventory, so it would do the opposite of the command if they disagreed."""
     values = inventory_files.variables(cluster.inventory, ["primacy_backup"], extra)
     if is_true(defaults.setting(values, "primacy_backup")) != is_wanted:
@@ -49,7 +60,7 @@ def _switch(cluster: Cluster, extra: Sequence[str], *, is_wanted: bool, accept_o
     nodes = [host.name for host in (*cluster.nodes, *cluster.replicas)]
     turns = f"This turns the backups of {cluster.name} {'on' if is_wanted else 'off'}"
     effect = in_turn(cluster, f"{turns}, and restarts PostgreSQL on {', '.join(nodes)}", nodes)
-    variables = accepted("backup_without_standby", accept_outage)
+    variables = accepted("backup_without_standby", accept_outage) | accepted_losses(**losses)
     return Procedure("backup", effect, variables, preview=(), follows_an_edit=True)
 
 

@@ -12,13 +12,18 @@ import click
 from primacy.cli.cluster import inventory_files, operations, stopped
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.cluster.description import describe
-from primacy.cli.console.consent import lose_unlogged_option
 from primacy.cli.console.errors import reported
 from primacy.cli.shared import procedure
 from primacy.cli.shared.completion import NodeName
-from primacy.cli.shared.procedure import Procedure, accepted, in_turn, outage_option
+from primacy.cli.shared.procedure import (
+    Procedure,
+    accepted,
+    accepted_losses,
+    in_turn,
+    loss_options,
+    outage_option,
+)
 
-UNLOGGED = "update_lose_unlogged_rows"
 AGAIN = "Remove the cause, and run `primacy resize` again."
 OTHER_GROUPS = ("nat", "pool", "quorum", "mon", "app")
 
@@ -29,7 +34,7 @@ OTHER_GROUPS = ("nat", "pool", "quorum", "mon", "app")
     "--pending", is_flag=True, help="Write the inventory's settings, and restart only where that is due."
 )
 @outage_option
-@lose_unlogged_option
+@loss_options
 def restart(
     cluster: Cluster,
     _extra: Sequence[str],
@@ -37,7 +42,7 @@ def restart(
     node: str | None,
     pending: bool,
     accept_outage: bool,
-    loses_unlogged: bool,
+    **losses: bool,
 ) -> Procedure:
     """Restart PostgreSQL on NODE, or on every node in turn.
 
@@ -48,7 +53,7 @@ def restart(
     """
     everyone = [host.name for host in (*cluster.nodes, *cluster.replicas)]  # the playbook starts replicas
     nodes = [cluster.node(node).name] if node else everyone
-    variables = accepted("update_without_standby", accept_outage) | accepted(UNLOGGED, loses_unlogged)
+    variables = accepted("update_without_standby", accept_outage) | accepted_losses(**losses)
     where = f"{', '.join(nodes)} of {cluster.name}"
     if not pending:
         effect = in_turn(cluster, f"This restarts PostgreSQL on {where}", nodes)
@@ -72,7 +77,7 @@ def restart(
     "--skip", multiple=True, metavar="HOST", help="Also leave this host or group alone. Repeatable."
 )
 @outage_option
-@lose_unlogged_option
+@loss_options
 def update(
     cluster: Cluster,
     _extra: Sequence[str],
@@ -81,13 +86,13 @@ def update(
     no_reboot: bool,
     skip: Sequence[str],
     accept_outage: bool,
-    loses_unlogged: bool,
+    **losses: bool,
 ) -> Procedure:
     """Install package updates and PostgreSQL's minor versions, and reboot where that is due.
 
     It takes one host at a time, and stops at the first that is worse off. Repeat the command to continue.
     """
-    variables = accepted("update_without_standby", accept_outage) | accepted(UNLOGGED, loses_unlogged)
+    variables = accepted("update_without_standby", accept_outage) | accepted_losses(**losses)
     if packages:
         variables["update_packages"] = packages
     if no_reboot:
@@ -106,8 +111,8 @@ def update(
 
 @procedure.command("resize")
 @outage_option
-@lose_unlogged_option
-def resize(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool, loses_unlogged: bool) -> Procedure:
+@loss_options
+def resize(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool, **losses: bool) -> Procedure:
     """Give the instances the types in the inventory's primacy_instance_types.
 
     It stops and starts one instance at a time. After an interruption, repeat the command. It first starts
@@ -127,7 +132,7 @@ def resize(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool, loses
     if changes:
         effect = in_turn(cluster, f"In {cluster.name}, this changes {', '.join(changes.values())}", changes)
         effect += _egress_meanwhile(cluster, changes)
-    variables = accepted("change_without_standby", accept_outage) | accepted(UNLOGGED, loses_unlogged)
+    variables = accepted("change_without_standby", accept_outage) | accepted_losses(**losses)
     resize = Procedure("change_instance_type", effect, variables, follows_an_edit=True)
 
     ours = [host.name for host in _left_stopped(cluster)]
@@ -142,17 +147,16 @@ def resize(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool, loses
         )
     resize = replace(resize, warnings=stopped.left_out(cluster, but=ours))
     if any(host.on_instance_store for host in cluster.hosts):
-        return _replacing_nodes(cluster, extra, resize, loses_unlogged=loses_unlogged)
+        return _replacing_nodes(cluster, extra, resize, **losses)
     return resize
 
 
-def _replacing_nodes(
-    cluster: Cluster, extra: Sequence[str], resize: Procedure, *, loses_unlogged: bool
-) -> Procedure:
+def _replacing_nodes(cluster: Cluster, extra: Sequence[str], resize: Procedure, **losses: bool) -> Procedure:
     """Return a resize that first replaces the nodes, and leaves only the other hosts to the playbook."""
     from primacy.cli.hosts.replacement.resize import Resize  # imports boto3
+    from primacy.cli.hosts.switchover import Consent
 
-    replacing = Resize.of(cluster, extra, loses_unlogged=loses_unlogged)
+    replacing = Resize.of(cluster, extra, Consent(**losses))
     if not replacing.nodes:
         return resize
 
@@ -160,12 +164,12 @@ def _replacing_nodes(
         resize.prepare()
         replacing.perform()
 
-    losses = replacing.check()
+    lost = replacing.check()
     effect = (
         f"{resize.effect} A stop would erase a node's instance store, so it replaces"
         f" {', '.join(replacing.nodes)}. Each copies all data, and applies the whole inventory."
     )
-    return replace(resize, effect=effect, preview=(), prepare=prepare, warnings=(*resize.warnings, *losses))
+    return replace(resize, effect=effect, preview=(), prepare=prepare, warnings=(*resize.warnings, *lost))
 
 
 def _left_stopped(cluster: Cluster) -> list[Host]:
@@ -209,8 +213,8 @@ def _egress_meanwhile(cluster: Cluster, resized: Collection[str]) -> str:
 
 
 @procedure.command("shrink")
-@lose_unlogged_option
-def shrink(cluster: Cluster, extra: Sequence[str], *, loses_unlogged: bool) -> Procedure:
+@loss_options
+def shrink(cluster: Cluster, extra: Sequence[str], **losses: bool) -> Procedure:
     """Remove the nodes beyond the inventory's primacy_node_count, and surplus read replicas.
 
     Their instances are terminated, and their data volumes kept. A primary switches over first.
@@ -220,7 +224,7 @@ def shrink(cluster: Cluster, extra: Sequence[str], *, loses_unlogged: bool) -> P
     if surplus:
         effect = f"This removes {', '.join(surplus)} from {cluster.name}. Only EBS data volumes are kept."
     # The playbook refuses to remove any others.
-    variables = {"shrink_confirm": ",".join(surplus)} | accepted(UNLOGGED, loses_unlogged)
+    variables = {"shrink_confirm": ",".join(surplus)} | accepted_losses(**losses)
     preview = ("--check", "--skip-tags=after_removal")
     return Procedure("shrink", effect, variables, preview=preview, follows_an_edit=True)
 

@@ -47,6 +47,7 @@ EVENTS = {
 @click.option(
     "--restart", is_flag=True, help="If the SSH key is lost: stop and start each host to give it one."
 )
+@consent.lose_slots_option
 @consent.lose_unlogged_option
 @pair.partner_option
 @pair.extra_vars_option
@@ -58,16 +59,18 @@ def rotate(
     what: str,
     roles: Sequence[str],
     restart: bool,
-    loses_unlogged: bool,
     partner: Sequence[str],
     extra: Sequence[str],
     yes: bool,
+    **losses: bool,
 ) -> None:
     """Rotate the passwords of the roles with rotate_days, the certificates, their CA, or the SSH key."""
     if restart and what != "ssh-key":
         raise click.UsageError("--restart applies only to ssh-key.")
-    if loses_unlogged and not restart:
-        raise click.UsageError("--lose-unlogged-rows applies only to ssh-key --restart.")
+    if any(losses.values()) and not restart:
+        raise click.UsageError(
+            "--lose-logical-slots and --lose-unlogged-rows apply only to ssh-key --restart."
+        )
     if roles and what != "passwords":
         raise click.UsageError("--role applies only to passwords.")
     if (partner and what != "authority") or (extra and what not in REPLACES):
@@ -76,8 +79,9 @@ def rotate(
         _passwords(cluster, roles, yes)
     elif what == "ssh-key":
         from primacy.cli.hosts.ssh_key import rotation  # imports boto3
+        from primacy.cli.hosts.switchover import Consent
 
-        rotation.rotate(cluster, restarts=restart, loses_unlogged=loses_unlogged, yes=yes)
+        rotation.rotate(cluster, restarts=restart, consent=Consent(**losses), yes=yes)
     elif what == "authority" and (other := pair.partner_of(cluster, partner)):
         _authority_of_pair(cluster, other, extra, yes)
     else:

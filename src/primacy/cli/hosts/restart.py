@@ -36,20 +36,14 @@ def _is_node(host: Host) -> bool:
 class Restarter:
     """The caller holds the playbook lock. Every method raises Failure, or botocore's errors."""
 
-    def __init__(self, cluster: Cluster, *, loses_unlogged: bool = False) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
-        self._loses_unlogged = loses_unlogged
         self._client = aws.clients(aws.session(cluster.region))
         self._ec2 = self._client("ec2")
         self.power = Power(self._client, Owner(cluster.name, cluster.region), cluster.store_table)
         self._stopped: set[Host] = set()  # by this process, even if the tag is missing or not visible yet
         self._moved_tables: dict[Host, list[str]] = {}
         self._sync_size = 0  # before the last drain
-
-    @property
-    def loses_unlogged(self) -> bool:
-        """True if the operator or the inventory accepts a switchover that empties unlogged tables."""
-        return self._loses_unlogged or is_true(self._cluster.setting(switchover.UNLOGGED_CONSENT))
 
     def interrupted(self) -> list[Host]:
         ids = {
@@ -67,12 +61,14 @@ class Restarter:
         holder = self._holder()
         return sorted(hosts, key=lambda host: (host.name == holder, host.name))
 
-    def foresee(self, hosts: Collection[Host]) -> SwitchoverLoss:
+    def foresee(self, hosts: Collection[Host], consent: switchover.Consent) -> SwitchoverLoss:
         """Return what the stop of these hosts would lose, which is nothing unless one is switched over."""
         primary = next(filter(self._switches_over, hosts), None)
-        return switchover.foresee(self._cluster, self._standby(primary)) if primary else SwitchoverLoss()
+        if primary is None:
+            return SwitchoverLoss()
+        return switchover.foresee(self._cluster, self._standby(primary), consent)
 
-    def stop(self, host: Host, answering: Collection[str], *, keeps_slots: bool = False) -> list[str]:
+    def stop(self, host: Host, answering: Collection[str], consent: switchover.Consent) -> list[str]:
         """Stop an instance. A primary is switched over first, and a standby is drained.
 
         A NAT instance's routes move to one that is `answering`, until `await_return`. Returns the logical
@@ -83,7 +79,7 @@ class Restarter:
         if instance["State"]["Name"] == "running":
             stop_instance.check(instance)  # before the switchover
             if self._switches_over(host):
-                lost = self._switch_over(host, keeps_slots)
+                lost = self._switch_over(host, consent)
             self._stopped.add(host)  # from here on, a failure must undo the drain or the routes
             if _is_node(host) and len(self._cluster.nodes) > 1:
                 self._take_out(host)
@@ -145,12 +141,9 @@ class Restarter:
             )
         return standby
 
-    def _switch_over(self, primary: Host, keeps_slots: bool) -> list[str]:
+    def _switch_over(self, primary: Host, consent: switchover.Consent) -> list[str]:
         standby = self._standby(primary)
-        consent = {"keeps_slots": keeps_slots, "loses_unlogged": self.loses_unlogged}
-        lost = switchover.perform(
-            self._cluster, standby, primary.name, f"restart of {primary.name}", **consent
-        )
+        lost = switchover.perform(self._cluster, standby, primary.name, f"restart of {primary.name}", consent)
         node.await_healthy(self._cluster, standby, primary.name)
         if self._holder() == primary.name:
             raise Failure("RestartFailed", f"{primary.name} is the primary again", SEE_STATUS)

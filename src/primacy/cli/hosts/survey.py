@@ -31,7 +31,7 @@ VARIABLES = (
     *("primacy_cluster", "primacy_region", "primacy_store_table", "primacy_azs", "primacy_avoid_azs"),
     *("primacy_node_count", "primacy_app_host", "primacy_monitoring", "primacy_instance_types"),
     *("primacy_data_volume_gib", "postgresql_data_mount", "primacy_secrets_dir"),
-    "primacy_lose_unlogged_rows",
+    *("primacy_lose_unlogged_rows", "update_lose_logical_slots"),
 )
 VOTING_UNITS = {"db": "corosync", "quorum": "corosync-qnetd"}  # under Pacemaker, by role
 

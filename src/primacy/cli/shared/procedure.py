@@ -89,6 +89,16 @@ def accepted(variable: str, is_accepted: bool) -> dict[str, object]:
     return {variable: True} if is_accepted else {}
 
 
+def loss_options(body: consent.Body) -> consent.Body:
+    """Add the options of a command that may switch over. `accepted_losses` takes their values."""
+    return consent.lose_slots_option(consent.lose_unlogged_option(body))
+
+
+def accepted_losses(*, loses_slots: bool, loses_unlogged: bool) -> dict[str, object]:
+    slots = accepted("update_lose_logical_slots", loses_slots)
+    return slots | accepted("update_lose_unlogged_rows", loses_unlogged)
+
+
 def in_turn(cluster: Cluster, action: str, names: Collection[str]) -> str:
     """Return the sentence `action`, which interrupts these hosts, and what that means for their clients."""
     sentences = [f"{action}, one at a time." if len(names) > 1 else f"{action}."]

@@ -11,7 +11,7 @@ import click
 
 from primacy.cli.cluster import pair, safeguards
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.console.consent import needless_yes_option
+from primacy.cli.console.consent import lose_slots_option, needless_yes_option
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note, utc
 from primacy.cli.playbook.run_ansible import require_complete_collection
@@ -25,10 +25,13 @@ SET_IT = 'Set primacy_maintenance_window to a UTC range such as "Sun 03:00-05:00
 @click.option("--dry-run", is_flag=True, help="Only show what is due, also outside the window.")
 @click.option("--now", "at_once", is_flag=True, help="Ignore the window: do all that is due, at once.")
 @click.option("--install", is_flag=True, help="Set up a systemd timer that runs this every half hour.")
+@lose_slots_option
 @needless_yes_option
 @pair.extra_vars_option
 @click.pass_obj
-def maintain(cluster: Cluster, dry_run: bool, at_once: bool, install: bool, extra: Sequence[str]) -> None:
+def maintain(
+    cluster: Cluster, *, dry_run: bool, at_once: bool, install: bool, loses_slots: bool, extra: Sequence[str]
+) -> None:
     """Do what is due, if the maintenance window is open.
 
     That is update.yml, new certificates, `failoverctl verify` and the restore test. Run it every half hour.
@@ -42,6 +45,8 @@ def maintain(cluster: Cluster, dry_run: bool, at_once: bool, install: bool, extr
 
     if install and at_once:
         raise click.UsageError("--install and --now exclude each other.")
+    if loses_slots:
+        extra = (*extra, "-e", "update_lose_logical_slots=true")
     require_complete_collection()  # now, and not only when a playbook is due
     may_lack_window = at_once or _has_repairs(cluster) or (dry_run and not install)
     window = _window(cluster, is_needed=not may_lack_window)

@@ -30,14 +30,13 @@ from primacy.node.maintenance import InstanceEvent
 from primacy_base.common.switchover_loss import SwitchoverLoss
 from primacy_base.common.window import DAY_S
 from primacy_base.inventory import defaults
-from primacy_base.inventory.features import is_true
 
 ATTEMPTS_PER_DAY = 3
 URGENT_S = DAY_S  # this long before its event, a host is moved outside the window
 KEPT_UNAPPLIED = 20
 AFTER_MIN = "primacy_auto_replace_after_min"
-VARIABLES = (*SURVEY_VARIABLES, "primacy_endpoints", "ansible_inventory_sources", switchover.CONSENT)
-MUST_STAY = ("StrictAlone", "OnlyCopy", refusals.REFUSED, switchover.REFUSED, switchover.UNLOGGED_REFUSED)
+VARIABLES = (*SURVEY_VARIABLES, "primacy_endpoints", "ansible_inventory_sources")
+MUST_STAY = ("StrictAlone", "OnlyCopy", refusals.REFUSED, *switchover.REFUSALS)
 AGAIN = "The next run tries again."
 
 
@@ -70,7 +69,7 @@ class Repairs:
 
     def _show_losses(self, event: InstanceEvent) -> None:
         try:
-            loss = self._restarter.foresee([self._cluster.host(event.host)])
+            loss = self._restarter.foresee([self._cluster.host(event.host)], self._consent([event]))
         except Failure as failure:
             note(f"cannot tell what the switchover would lose: {failure.message}")
             return
@@ -104,7 +103,7 @@ class Repairs:
             self._record_unapplied()
             self._run.save()
             if lost:
-                self._replace_one(survey, lost, plan.Request("", keeps_slots=True))
+                self._replace_one(survey, lost, plan.Request(""))
             else:
                 self._note_unapplied()
                 self._move_all(survey, events)
@@ -265,13 +264,11 @@ class Repairs:
     def _move_by_replacing(self, events: Sequence[InstanceEvent]) -> None:
         """Move a node on instance store, which a stop would erase."""
         event = events[0]
-        loss = self._restarter.foresee([self._cluster.host(event.host)])
+        loss = self._restarter.foresee([self._cluster.host(event.host)], self._consent(events))
         self._require_consent(loss, events)
 
         why = " ".join([f"EC2 has scheduled {event.code} for {utc(event.not_before)}.", *loss.lines()])
-        request = plan.Request(
-            "", keeps_slots=self._keeps_slots(events), loses_unlogged=self._restarter.loses_unlogged
-        )
+        request = plan.Request("", consent=self._consent(events))
         self._replace_one(self._survey(), [Loss(event.host, why.removesuffix("."))], request)
 
     def _move(self, events: Sequence[InstanceEvent]) -> None:
@@ -299,25 +296,27 @@ class Repairs:
 
     def _stop(self, host: Host, survey: Survey, events: Sequence[InstanceEvent]) -> list[str]:
         """Return the slots that were lost. The event names them first, because this run may not end."""
-        loss = self._restarter.foresee([host])
+        loss = self._restarter.foresee([host], self._consent(events))
         self._require_consent(loss, events)
 
         sentences = [f"moving {_described(events[0])}.", *loss.lines()]
         if loss.slots_at_risk and any(map(_is_urgent, events)):
             sentences.append("EC2's deadline leaves no time to wait for consent.")
         self._run.report("started", " ".join(sentences).removesuffix("."))
-        return self._restarter.stop(host, survey.answering, keeps_slots=self._keeps_slots(events))
+        return self._restarter.stop(host, survey.answering, self._consent(events))
 
     def _require_consent(self, loss: SwitchoverLoss, events: Sequence[InstanceEvent]) -> None:
-        if loss.slots and self._keeps_slots(events):
-            raise _refusal(loss, events)
-        if not self._restarter.loses_unlogged:
-            event = f"EC2's {events[0].code} after {utc(events[0].not_before)}"
-            switchover.require_no_unlogged_loss(loss, f"If the host stays, {event} causes a failover")
+        consent = self._consent(events)
+        first = min(events, key=lambda event: event.not_before)
+        consequence = f"If the host stays, EC2's {first.code} after {utc(first.not_before)} causes a failover"
+        if loss.slots_at_risk and not consent.loses_slots:
+            consequence = f"After {utc(first.not_before - URGENT_S)}, EC2's deadline forces it"
+        consent.require(loss, consequence)
 
-    def _keeps_slots(self, events: Sequence[InstanceEvent]) -> bool:
-        """False with consent, or if EC2 is about to cause a failover, which would lose the slots as well."""
-        return not is_true(self._settings.get(switchover.CONSENT)) and not any(map(_is_urgent, events))
+    def _consent(self, events: Sequence[InstanceEvent]) -> switchover.Consent:
+        """Slots need no consent if EC2 is about to cause a failover, which would lose them as well."""
+        forced = switchover.Consent(loses_slots=any(map(_is_urgent, events)))
+        return forced.with_settings(self._settings.get)
 
     def _finish_restarts(self) -> None:
         """A host that does not start counts as dead."""
@@ -361,15 +360,6 @@ def _postponing(planned: plan.Plan, hosts: Sequence[str]) -> plan.Plan:
 
 def _is_urgent(event: InstanceEvent) -> bool:
     return event.not_before - time.time() < URGENT_S
-
-
-def _refusal(loss: SwitchoverLoss, events: Sequence[InstanceEvent]) -> Failure:
-    forced_at = min(event.not_before for event in events) - URGENT_S
-    message = (
-        f"the switchover would lose the logical slots {', '.join(loss.slots)};"
-        f" after {utc(forced_at)}, EC2's deadline forces it"
-    )
-    return Failure(switchover.REFUSED, message, switchover.HINT)
 
 
 def _described(event: InstanceEvent) -> str:

@@ -12,7 +12,6 @@ from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console import arguments, consent
 from primacy.cli.console.errors import Failure, reported
 from primacy.cli.console.text import say
-from primacy_base.inventory.features import is_true
 from primacy_base.inventory.storage import MAX_GIB
 
 
@@ -42,6 +41,7 @@ def _instance_type(context: click.Context, parameter: click.Parameter, typed: st
 @click.option("--volume", "volume_id", callback=_word, metavar="ID", help="Attach this data volume instead.")
 @click.option("--volume-gib", type=arguments.gib(1, MAX_GIB), help="With --all: the new data volumes' size.")
 @click.option("--accept-collations", is_flag=True, help="Let a node join whose collation versions differ.")
+@consent.lose_slots_option
 @consent.lose_unlogged_option
 @pair.partner_option_for(
     "In a pair: also run `apply` for the partner, which admits the new node. Required with --all."
@@ -52,9 +52,9 @@ def _instance_type(context: click.Context, parameter: click.Parameter, typed: st
 def replace(cluster: Cluster, /, extra: Sequence[str], is_all: bool, yes: bool, **given: Any) -> None:
     """Replace the instance of HOST, such as db2 or nat-a, with one from the current image.
 
-    A primary switches over first, and the plan names the logical slots and unlogged tables that this loses. A
-    new node copies the primary, and an old EBS data volume is kept. After an interruption, repeat the command
-    to continue.
+    A primary switches over first, which needs consent if it loses logical slots or unlogged rows. A new node
+    copies the primary, and an old EBS data volume is kept. After an interruption, repeat the command to
+    continue.
     """
     from primacy.cli.commands.replace import all_nodes  # slow to import
     from primacy.cli.hosts import switchover
@@ -70,8 +70,8 @@ def replace(cluster: Cluster, /, extra: Sequence[str], is_all: bool, yes: bool, 
 
     with reported(), aws.failing_as("AwsCallFailed", plan.AWS_HINT):
         settings = Settings.read(cluster, extra)
-        given["loses_unlogged"] |= is_true(settings.get(switchover.UNLOGGED_CONSENT))
-        request = plan.Request(**given)
+        accepted = switchover.Consent(given.pop("loses_slots"), given.pop("loses_unlogged"))
+        request = plan.Request(**given, consent=accepted.with_settings(settings.get))
         partner = partners.named(settings, partner_inventory, is_required=is_all)
         survey = take_survey(cluster, settings)
         planned = None if is_all else plan.from_survey(survey, request)
@@ -79,11 +79,10 @@ def replace(cluster: Cluster, /, extra: Sequence[str], is_all: bool, yes: bool, 
         for line in lines:
             say(line)
         if planned.switches_over if planned else all_nodes.switches_over(survey):
-            loss = switchover.foresee(cluster, cluster.node(survey.informant))
+            loss = switchover.foresee(cluster, cluster.node(survey.informant), request.consent)
             for line in loss.lines():
                 say(line)
-            if not request.loses_unlogged:
-                switchover.require_no_unlogged_loss(loss)
+            request.consent.require(loss)
         if settings.has("partner") and (not planned or planned.role == "db"):
             say(partners.note(settings, partner))
 

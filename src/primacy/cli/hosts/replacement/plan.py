@@ -11,6 +11,7 @@ from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.errors import Failure, reported
 from primacy.cli.hosts.replacement import refusals
 from primacy.cli.hosts.survey import Settings, Survey, should_answer, take_survey
+from primacy.cli.hosts.switchover import NO_CONSENT, Consent
 from primacy.controller import aws, instance_store, replacement
 from primacy.controller.replacement import data_volume_of, host_of, zone_of
 from primacy_base.common.ownership import CLUSTER, tag_of
@@ -29,8 +30,7 @@ class Request:
     instance_type: str = ""
     keeps_volume: bool = False
     volume_id: str = ""  # keep this one, in place of the node's last
-    keeps_slots: bool = False  # refuse a switchover that would lose a logical slot
-    loses_unlogged: bool = False  # accept one that empties unlogged tables
+    consent: Consent = NO_CONSENT
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,16 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from primacy.cli.cluster import inventory_files
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.errors import Failure, reported
 from primacy.cli.console.text import progress
 from primacy.cli.hosts import switchover
 from primacy.cli.hosts.replacement import plan, run
-from primacy.cli.hosts.survey import VARIABLES, Settings, Survey, take_survey
+from primacy.cli.hosts.survey import Settings, Survey, take_survey
 from primacy.controller import aws, replacement
 from primacy_base.common.ownership import tag_of
-from primacy_base.inventory.features import is_true
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,15 +24,11 @@ class Resize:
     request: plan.Request  # without a host
 
     @classmethod
-    def of(cls, cluster: Cluster, extra: Sequence[str], *, loses_unlogged: bool) -> Resize:
-        values = inventory_files.variables(cluster.inventory, (*VARIABLES, switchover.CONSENT), extra)
-        request = plan.Request(
-            "",
-            keeps_slots=not is_true(values.get(switchover.CONSENT)),
-            loses_unlogged=loses_unlogged or is_true(values.get(switchover.UNLOGGED_CONSENT)),
-        )
+    def of(cls, cluster: Cluster, extra: Sequence[str], consent: switchover.Consent) -> Resize:
         with reported(), aws.failing_as("AwsCallFailed", plan.AWS_HINT):
-            return cls(cluster, take_survey(cluster, Settings(values, extra)), request)
+            settings = Settings.read(cluster, extra)
+            request = plan.Request("", consent=consent.with_settings(settings.get))
+            return cls(cluster, take_survey(cluster, settings), request)
 
     @property
     def nodes(self) -> list[str]:
@@ -52,12 +46,8 @@ class Resize:
         if survey.primary not in self.nodes:
             return []
 
-        loss = switchover.foresee(self.cluster, self.cluster.node(survey.informant))
-        if loss.slots and self.request.keeps_slots:
-            message = f"the switchover would lose the logical slots {', '.join(loss.slots)}"
-            raise Failure(switchover.REFUSED, message, switchover.HINT)
-        if not self.request.loses_unlogged:
-            switchover.require_no_unlogged_loss(loss)
+        loss = switchover.foresee(self.cluster, self.cluster.node(survey.informant), self.request.consent)
+        self.request.consent.require(loss)
         return loss.lines()
 
     def perform(self) -> None:

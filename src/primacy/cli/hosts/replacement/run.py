@@ -81,8 +81,7 @@ class _Run:
                 self.cluster.node(now.survey.informant),
                 now.host,
                 f"primacy replace {now.host}",
-                keeps_slots=now.request.keeps_slots,
-                loses_unlogged=now.request.loses_unlogged,
+                now.request.consent,
             )
             now = self._plan_again()
             if now.survey.primary in ("", now.host):
@@ -166,8 +165,6 @@ class _Run:
         for volume_id in replacement.outdated_volumes(survey.ec2, planned.settings.name, host):
             command = f"aws ec2 delete-volume --region {planned.settings.region} --volume-id {volume_id}"
             say(f"An old data volume of {host} is billed until you run: {command}")
-        if planned.kept_volume and len(survey.node_zones) > 1:
-            say("Run `primacy verify`: what the old instance knew of damage to this data is lost.")
         if planned.role == "db" and planned.settings.has("partner") and not self.partner:
             say(f"Now run `primacy -i PARTNER_INVENTORY apply`. Until then, the partner refuses {host}.")
 

@@ -39,13 +39,13 @@ class Access(Enum):
     LOCKED = "accepts no key of this controller; --restart stops and starts it"
 
 
-def rotate(cluster: Cluster, *, restarts: bool, loses_unlogged: bool, yes: bool) -> None:
+def rotate(cluster: Cluster, *, restarts: bool, consent: switchover.Consent, yes: bool) -> None:
     """Raises Failure."""
     lock = operations.locked(cluster, "primacy rotate ssh-key", AGAIN) if yes else contextlib.nullcontext()
     with lock, reported(), aws.failing_as("AwsCallFailed", AGAIN):
         cluster.reload()
         try:
-            rotation = Rotation(cluster, restarts, loses_unlogged)
+            rotation = Rotation(cluster, restarts, consent)
             rotation.plan(creates_directory=yes)
             if yes:
                 rotation.perform()
@@ -56,11 +56,12 @@ def rotate(cluster: Cluster, *, restarts: bool, loses_unlogged: bool, yes: bool)
 class Rotation:
     """A host that fails holds up no other: the old key may be in the wrong hands."""
 
-    def __init__(self, cluster: Cluster, restarts: bool, loses_unlogged: bool) -> None:
+    def __init__(self, cluster: Cluster, restarts: bool, consent: switchover.Consent) -> None:
         self._cluster = cluster
         self._restarts = restarts
         self._ec2 = aws.client("ec2", cluster.region)
-        self._restarter = restart.Restarter(cluster, loses_unlogged=loses_unlogged)
+        self._restarter = restart.Restarter(cluster)
+        self._consent = consent.with_settings(cluster.setting)
         self._keyring = Keyring(cluster.secrets_dir)
         self._pair_name = str(cluster.setting("primacy_iam_prefix") or cluster.name)
         self._access: dict[Host, Access] = {}
@@ -99,24 +100,23 @@ class Rotation:
         if self._hosts(Access.LOCKED) and self._restarts:
             is_single = len(self._cluster.nodes) == 1
             say(f"Restarting the primary {'is an outage' if is_single else 'includes a switchover'}.")
-            self._name_losses()
+            self._check_losses()
         elif not self._hosts(Access.SSH) and (self._left or self._hosts(Access.LOCKED)):
             hint = f"Check your connection, and that the secrets are current. {RESTART}"
             raise Failure(
                 "RotationRefused", "this controller can log in to no host. Nothing was changed", hint
             )
 
-    def _name_losses(self) -> None:
+    def _check_losses(self) -> None:
         try:
-            loss = self._restarter.foresee(self._hosts(Access.LOCKED))
+            loss = self._restarter.foresee(self._hosts(Access.LOCKED), self._consent)
         except Failure:  # the standbys may be locked too
-            say("The switchover loses the logical slots that the standbys lack.")
+            say("If the standbys lack a logical slot, the switchover needs --lose-logical-slots.")
             say("If unlogged tables have rows, it needs --lose-unlogged-rows.")
             return
         for line in loss.lines():
             say(line)
-        if not self._restarter.loses_unlogged:
-            switchover.require_no_unlogged_loss(loss)
+        self._consent.require(loss)
 
     def perform(self) -> None:
         if self._pair:
@@ -215,7 +215,7 @@ class Rotation:
         with safeguards.guarded(self._restarter.left_stopped):
             hosts = [*self._restarter.interrupted(), *self._restarter.in_order(self._hosts(Access.LOCKED))]
             for host in dict.fromkeys(hosts):
-                self._restarter.stop(host, answering)
+                self._restarter.stop(host, answering, self._consent)
                 delivery.by_user_data(self._ec2, host, _request(host, new, old))
                 self._restarter.start(host)
                 call_with_retry(partial(_verify, host, new, old), is_booting, restart.BOOT_S, restart.POLL_S)
