@@ -152,7 +152,7 @@ def take_lock(run_dir: Path) -> int:
 
 
 def make_state_files(config: Config) -> JsonStateFiles:
-    """What this node knows of its data moves with the data volume to a new instance (S12, N2).
+    """Return the state files. Those about the data move with its volume to a new instance (S12, N2).
 
     The copy has the node's name, because a promotion means nothing to a cluster built from an EBS snapshot.
     """
