@@ -55,6 +55,7 @@ EVENTS = {
 @click.pass_obj
 def rotate(
     cluster: Cluster,
+    /,
     *,
     what: str,
     roles: Sequence[str],

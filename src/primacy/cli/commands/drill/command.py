@@ -42,6 +42,7 @@ KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent", "region")
 @click.pass_obj
 def drill(
     cluster: Cluster,
+    /,
     *,
     kind: str | None,
     dry_run: bool,
