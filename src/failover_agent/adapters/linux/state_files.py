@@ -14,7 +14,6 @@ from primacy_base.common.files import remove_durably, write_durably
 
 ADOPT = "adopt"
 COPY_READ = "copy-read"  # the state file which says that this instance has read the data volume's copy
-COPY_WAIT_S = 0.5
 COPY_RETRY_S = 5.0
 
 
@@ -67,7 +66,7 @@ class CopiedStateFiles(JsonStateFiles):
     """Also keeps the files that describe the data in one file on the data volume, for the next instance.
 
     That copy is read only at an instance's first start. A thread writes it, and retries until it succeeds, so
-    a hung or full data volume delays a change by at most `COPY_WAIT_S`, and never fails it.
+    neither a promotion nor any other change waits for the data volume.
     """
 
     def __init__(self, directory: Path, copy: Path, keys: Collection[str]) -> None:
@@ -81,17 +80,17 @@ class CopiedStateFiles(JsonStateFiles):
 
         if self.load(COPY_READ) is None:
             self._read_copy()
-        self._update_copy(wait_s=0)
+        self._update_copy()
 
     def save(self, key: str, value: Mapping[str, object]) -> None:
         super().save(key, value)
         if key in self._keys:
-            self._update_copy(COPY_WAIT_S)
+            self._update_copy()
 
     def forget(self, key: str) -> None:
         super().forget(key)
         if key in self._keys:
-            self._update_copy(COPY_WAIT_S)
+            self._update_copy()
 
     def _read_copy(self) -> None:
         for key, value in (_read(self._copy) or {}).items():
@@ -100,7 +99,7 @@ class CopiedStateFiles(JsonStateFiles):
         with contextlib.suppress(FileNotWritten):  # a full root volume must not keep the agent down
             super().save(COPY_READ, {})
 
-    def _update_copy(self, wait_s: float) -> None:
+    def _update_copy(self) -> None:
         with self._lock:
             wanted = {key: value for key in self._keys if (value := self.load(key)) is not None}
             if wanted == self._wanted:
@@ -109,8 +108,6 @@ class CopiedStateFiles(JsonStateFiles):
             if self._writer is None:
                 self._writer = threading.Thread(target=self._write_copy, name="state-copy", daemon=True)
                 self._writer.start()
-            writer = self._writer
-        writer.join(wait_s)
 
     def _write_copy(self) -> None:
         while True:

@@ -38,7 +38,7 @@ def require_consent(
     if isinstance(ours, Unknown):
         raise PostgresFailed(
             f"cannot tell which logical slots a switchover would lose: {ours.why}",
-            hint="Nothing was changed. `primacy switchover` continues without knowing.",
+            hint="Nothing was changed. With --lose-logical-slots, a switchover does not need to know.",
         )
     if lost := [name for name in lost_by_promotion(ours, theirs) if name not in may_lose]:
         raise without_consent(target, lost)

@@ -20,7 +20,7 @@ PROMOTION = {"epoch": 3, "from_timeline": 1, "timeline": 0, "fork": 0, "digest":
 
 
 @pytest.fixture
-def start(tmp_path, monkeypatch):
+def start(tmp_path):
     """Starts an agent's state files on an instance. All instances get the same data volume."""
 
     def on(instance, cluster="shop"):
@@ -28,12 +28,12 @@ def start(tmp_path, monkeypatch):
         config = SimpleNamespace(
             cluster=cluster, node="db1", state_dir=tmp_path / instance, postgres=postgres
         )
+        assert wait_until(is_copied, 10, 0.01)
         files = wiring.make_state_files(config)
         assert wait_until(is_copied, 10, 0.01)
         return files
 
     (tmp_path / "volume").mkdir()
-    monkeypatch.setattr(state_files, "COPY_WAIT_S", 10, raising=False)
     return on
 
 
@@ -76,6 +76,7 @@ def test_a_cleared_mark_stays_cleared(start):
 
 def test_a_crash_before_the_copy_is_updated_revives_nothing(start, tmp_path):
     start("old").save("promotion", PROMOTION)
+    assert wait_until(is_copied, 10, 0.01)
     JsonStateFiles(tmp_path / "old").forget("promotion")
 
     assert (start("old").load("promotion"), start("new").load("promotion")) == (None, None)
@@ -89,7 +90,6 @@ def test_another_cluster_takes_over_nothing(start):
 
 def test_a_volume_that_refuses_writes_fails_no_change_and_gets_it_later(start, tmp_path, monkeypatch):
     old = start("old")
-    monkeypatch.setattr(state_files, "COPY_WAIT_S", 0.01)
     monkeypatch.setattr(state_files, "COPY_RETRY_S", 0.01)
     (tmp_path / "volume").rmdir()
 
@@ -108,7 +108,6 @@ def test_a_hung_volume_holds_up_no_change(start, tmp_path, monkeypatch):
         real(source, target)
 
     old, answers, real = start("old"), threading.Event(), os.replace
-    monkeypatch.setattr(state_files, "COPY_WAIT_S", 0.01)
     monkeypatch.setattr(type(tmp_path), "replace", replace)
 
     old.save("promotion", PROMOTION)
