@@ -205,3 +205,28 @@ def test_nothing_but_the_switch_promotes_and_a_source_that_is_promoted_by_hand_i
         assert {ack.node for ack in acks} == {MEMBERS[primary.name]}
     assert primary.sql("SELECT to_regrole('primacy_move_in')") == [(None,)]
     until(lambda: state(world) == "detached")  # as of the agent's next round
+
+
+def test_the_writer_is_routed_before_the_pause_which_lasts_from_a_smart_shutdown_until_it_is_reached(
+    world: World, servers: tuple[Server, Server]
+) -> None:
+    operator = Operator(world, servers)
+    operator.move_in()
+    until(lambda: world.route() == world.status("db1")["holder"])
+
+    begun = operator.run("begin")
+    waiting = operator.begin("complete", f"--token={begun['token']}")
+    primary = operator.do(begun["action"])
+    watching = "SELECT 1 FROM pg_stat_activity WHERE usename = 'primacy_move_in' AND query = ''"
+    until(lambda: bool(primary.sql(f"{watching} AND backend_start < now() - interval '0.3 s'")))
+    began = time.monotonic()
+    primary.stop("smart")
+    stopped = time.monotonic()
+    with pytest.raises(subprocess.TimeoutExpired):
+        waiting.wait(1)
+    down_s = time.monotonic() - stopped
+    primary.start()
+    answer = json.loads(waiting.communicate(timeout=120)[0])
+
+    assert answer["notes"] == []
+    assert down_s <= answer["demotion_s"] < answer["pause_s"] <= time.monotonic() - began + 1

@@ -82,12 +82,16 @@ def read(connection: foreign.Connection) -> list[LogicalSlot]:
 
 
 def of_source(move: Move) -> list[LogicalSlot]:
-    """Return the most advanced copy of each slot. Patroni's standby leader need not be its last primary."""
     found = []
     for name in move.addresses:
         with move.session(name) as connection:
             found += read(connection)
-    by_position = sorted(found, key=lambda slot: (slot.restart_lsn, slot.confirmed_lsn))
+    return most_advanced(found)
+
+
+def most_advanced(copies: Iterable[LogicalSlot]) -> list[LogicalSlot]:
+    """Return one copy of each slot. Patroni's standby leader need not be its last primary."""
+    by_position = sorted(copies, key=lambda slot: (slot.restart_lsn, slot.confirmed_lsn))
     return list({slot.name: slot for slot in by_position}.values())
 
 

@@ -11,7 +11,9 @@ from __future__ import annotations
 import contextlib
 import math
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from itertools import chain
 
 import psycopg
 
@@ -25,20 +27,29 @@ from failover_agent.errors import AgentError
 from failover_agent.killpoints import crash_point
 from primacy.node.indexes.status import is_checking_indexes, refuse_unchecked_indexes
 from primacy.node.migrate.errors import MigrationFailed
-from primacy.node.migrate.physical import actions, fence, first_backup, indexes, logical_slots, patroni
+from primacy.node.migrate.physical import (
+    actions,
+    fence,
+    first_backup,
+    indexes,
+    logical_slots,
+    patroni,
+    restart,
+)
+from primacy.node.migrate.physical.logical_slots import LogicalSlot
 from primacy.node.migrate.physical.move import START, Move, answering
 from primacy.node.migrate.physical.survey import STANDBYS, UNLOGGED, Json
 from primacy.node.primary_change import PrimaryChange
 from primacy.node.upgrade.findings import one_line
+from primacy.node.writer_check import WriterCheck
 from primacy_base.common.cluster_status import ClusterStatus
 from primacy_base.common.database_names import CONNECTABLE
 from primacy_base.common.units import size
 from primacy_base.common.wait import poll, wait_until
 
 EVERY_S = 0.1
-WHILE_PRIMARY_S = 0.25  # between two looks at a source that still writes
-PING_S = 0.02  # while its primary restarts
-RESTART_S = 10.0  # after which all servers are asked again
+PROMOTION_S = 0.05  # between two looks at this cluster, while clients wait
+RESTART_S = 10.0  # for the source's primary, after which all servers are asked again
 CATCH_UP_S = 15.0  # for a burst of WAL to be replayed before the switch is refused
 SERVES_S = 180.0
 FOLLOWS_S = 30.0  # Patroni and PostgreSQL try again every 10 and 5 s
@@ -177,9 +188,12 @@ def _of_logical_slots(move: Move, primary: str) -> Iterator[tuple[str, str]]:
         yield why, f"Run this, and repeat the command 10 s later:\n{patroni.edit_config(scope, changes)}"
 
 
-def _slots_to_move(move: Move) -> tuple[list[logical_slots.LogicalSlot], dict[str, str]]:
+def _slots_to_move(move: Move) -> tuple[list[LogicalSlot], dict[str, str]]:
+    return _fit(move, logical_slots.of_source(move))
+
+
+def _fit(move: Move, slots: list[LogicalSlot]) -> tuple[list[LogicalSlot], dict[str, str]]:
     """Return the source's logical slots that this node can take, and why it cannot take the others."""
-    slots = logical_slots.of_source(move)
     if not slots:
         return [], {}
 
@@ -241,14 +255,16 @@ def _checkpoint(move: Move, primary: str) -> list[str]:
 def complete(move: Move, token: str, timeout_s: float) -> Json:
     """Wait for the fence, hand the term over, and return once this cluster serves."""
     begun = move.handover()
-    wrote_at = None
+    wrote_at = fenced_at = None
     notes = []
     unfit: dict[str, str] = {}
     if token and begun and begun.token == token:
         end, wrote_at = _await_fence(move, begun, timeout_s)
+        fenced_at = time.monotonic()
         crash_point("move-fenced")
-        notes += [] if _was_shut_down(move, end) else [NOT_CLEAN]
-        slots, unfit = _slots_to_move(move)
+        is_clean, found = _read_fenced(move, end)
+        notes += [] if is_clean else [NOT_CLEAN]
+        slots, unfit = _fit(move, found)
         if slots:
             logical_slots.install(move, slots, end)
             crash_point("move-slots-installed")
@@ -264,20 +280,46 @@ def complete(move: Move, token: str, timeout_s: float) -> Json:
         raise _busy()
 
     primary = _await_primary(move)
-    pause_s = None if wrote_at is None else round(time.monotonic() - wrote_at, 2)
     crash_point("move-serves")
+    reached_at = _await_clients(move, primary, notes.append)
     first_backup.start()
     notes += _settle_slots(move, primary, unfit)
-    return {"primary": primary, "pause_s": pause_s, "notes": [*notes, *_await_copies(move)]}
+    return {
+        "primary": primary,
+        "pause_s": _between(wrote_at, reached_at),
+        "demotion_s": _between(wrote_at, fenced_at),
+        "notes": [*notes, *_await_copies(move)],
+    }
 
 
-def _was_shut_down(move: Move, end: Fork) -> bool:
-    """True if the source's WAL ends with a shutdown checkpoint, before which all commits were flushed."""
-    for name in move.addresses:
+def _between(began: float | None, ended: float | None) -> float | None:
+    return None if began is None or ended is None else round(ended - began, 2)
+
+
+def _await_clients(move: Move, primary: str, note: Callable[[str], None]) -> float | None:
+    """Return when the writer's address reached the primary, or None. Without another node: when it served."""
+    served_at = time.monotonic()
+    try:
+        return served_at + (WriterCheck(move.control).run(primary, move.config.cluster) or 0.0)
+    except AgentError as error:  # the switch is complete, so its last steps must follow
+        note(f"{error.args[0]}. {error.hint}")
+        return None
+
+
+def _read_fenced(move: Move, end: Fork) -> tuple[bool, list[LogicalSlot]]:
+    """Return whether the source's WAL ends with a shutdown checkpoint, and its logical slots.
+
+    All commits were flushed before such a checkpoint. Clients wait, so all servers are asked at once.
+    """
+
+    def read(name: str) -> tuple[bool, list[LogicalSlot]]:
         with move.session(name) as connection:
-            if any(end.lsn - at <= CHECKPOINT_BYTES for (at,) in connection.execute(_SHUTDOWN_AT)):
-                return True
-    return False
+            is_clean = any(end.lsn - at <= CHECKPOINT_BYTES for (at,) in connection.execute(_SHUTDOWN_AT))
+            return is_clean, logical_slots.read(connection)
+
+    with ThreadPoolExecutor(len(move.addresses)) as threads:
+        are_clean, slots = zip(*threads.map(read, move.addresses), strict=True)
+    return any(are_clean), logical_slots.most_advanced(chain.from_iterable(slots))
 
 
 def _settle_slots(move: Move, primary: str, unfit: dict[str, str]) -> list[str]:
@@ -297,7 +339,7 @@ def _settle_slots(move: Move, primary: str, unfit: dict[str, str]) -> list[str]:
 def _await_fence(move: Move, begun: Handover, timeout_s: float) -> tuple[Fork, float | None]:
     """Return the end of the source's WAL, and when it last had a primary. A timeout cancels the switch."""
     wrote_at = None
-    for left_s in poll(timeout_s, EVERY_S):
+    for left_s in poll(timeout_s, 0):
         servers, nodes = move.both_sides()  # a node that is seen too early only lacks WAL
         why = fence.why_not_fenced(servers, move.names(servers), move.plan.members)
         why = why or _why_patroni_would_promote(move, servers)
@@ -308,6 +350,8 @@ def _await_fence(move: Move, begun: Handover, timeout_s: float) -> tuple[Fork, f
                 return end, wrote_at
         if primary := next((one.name for one in answering(servers) if one.is_primary), ""):
             wrote_at = _await_demotion(move, begun, primary, left_s)
+        else:
+            time.sleep(EVERY_S)
 
     if move.record(begun, "canceled", begun.term) is None:
         raise _busy()
@@ -337,15 +381,14 @@ def _await_demotion(move: Move, begun: Handover, primary: str, timeout_s: float)
     """Ask only the primary until it has restarted, which spares the source. Returns when it last was one."""
     wrote_at = time.monotonic()
     ends_at = wrote_at + timeout_s
-    for _ in poll(timeout_s, WHILE_PRIMARY_S):
-        if not any(one.is_primary for one in answering(move.observe(primary))):
-            break
-        wrote_at = time.monotonic()
-        if _is_overtaken(move, begun):
+    is_writing = True
+    while is_writing and time.monotonic() < ends_at:
+        seen_at, is_writing = restart.watch_primary(move, primary)
+        wrote_at = seen_at or wrote_at
+        if is_writing and _is_overtaken(move, begun):
             raise _busy()
 
-    left_s = ends_at - time.monotonic()
-    wait_until(lambda: move.accepts_sessions(primary), min(left_s, RESTART_S), PING_S)
+    restart.await_role(move, primary, min(ends_at - time.monotonic(), RESTART_S))
     return wrote_at
 
 
@@ -358,7 +401,7 @@ def _is_overtaken(move: Move, begun: Handover) -> bool:
 
 def _await_primary(move: Move) -> str:
     ends_at = time.monotonic() + SERVES_S
-    for _ in poll(math.inf, EVERY_S):
+    for _ in poll(math.inf, PROMOTION_S):
         if time.monotonic() > ends_at:
             break
         try:
