@@ -1,6 +1,7 @@
 """`primacy migrate --physical` against scripted nodes. tests/contract and tests/lab have real ones."""
 
 import json
+import re
 
 import pytest
 from click.testing import CliRunner
@@ -238,3 +239,19 @@ def test_verify_names_what_the_switch_will_rebuild(nodes):
     done = migrate("verify")
 
     assert (done.exit_code, "shop.public.ranges" in done.output) == (0, True)
+
+
+@pytest.mark.parametrize(
+    ("times", "shown"),
+    [
+        ({"pause_s": 2.5, "demotion_s": 1.5}, ["2.5", "1.5"]),
+        ({"pause_s": 2.5}, ["2.5"]),
+        ({"pause_s": None, "demotion_s": None}, []),
+    ],
+    ids=["measured", "by 0.4.0", "not seen"],
+)
+def test_a_switch_reports_only_the_times_that_the_node_has_measured(nodes, times, shown):
+    migrate("start", *FROM)
+    nodes.answers["complete"] = {"primary": "db1", "notes": [], **times}
+
+    assert re.findall(r"([\d.]+) s\b", migrate("switch", "--yes").stdout) == shown

@@ -216,11 +216,7 @@ def switch(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
     words = (f"--token={begun['token']}", f"--timeout-s={timeout_s}")
     with _unless_refused(INTERRUPTED["switch"]):
         answer = _call(cluster, node, "complete", *words, timeout_s=math.inf)  # it may rebuild indexes
-    pause = "" if answer["pause_s"] is None else f" They were stopped for about {answer['pause_s']:.1f} s."
-    return answer, (
-        f"The clients are on the target, whose primary is {answer['primary']}.{pause}",
-        *answer["notes"],
-    )
+    return answer, list(physical_report.switched(answer))
 
 
 def _require_databases(cluster: Cluster, state: Json) -> None:

@@ -67,6 +67,15 @@ def action(purpose: str, what: Json | None) -> Iterator[str]:
     yield from what.get("notes", ())
 
 
+def switched(answer: Json) -> Iterator[str]:
+    yield f"The clients are on the target, whose primary is {answer['primary']}."
+    if answer["pause_s"] is not None:
+        demotion_s = answer.get("demotion_s")  # a node with 0.4.0 has none
+        share = f", of which the source's demotion took {demotion_s:.1f} s" if demotion_s else ""
+        yield f"Writes paused for {answer['pause_s']:.1f} s{share}."
+    yield from answer["notes"]
+
+
 def after_abort(answer: Json, described: Json) -> Iterator[str]:
     """Yield what is left for the operator: only a superuser can drop roles."""
     yield from action("The source has no primary. Promote it", answer["action"])
