@@ -2,7 +2,8 @@
 
     pg1, pg2: Patroni and etcd ◀──▶ db1, db2: Primacy        app1 writes to whichever side admits it
 
-Every command for the source is pasted from Primacy's output.
+Every command for the source is pasted from Primacy's output. With `-s`, the test prints the writer's longest
+gap in each step, beside that of Patroni's own switchover and the pause that `switch` reports.
 """
 
 from __future__ import annotations
@@ -49,6 +50,11 @@ SETTINGS = {
     ],
 }
 LONG_S = 1800
+# Only the session with which `switch` watches the primary stays open without a statement.
+WATCHED = """
+SELECT 1 FROM pg_stat_activity
+ WHERE usename = 'primacy_move_in' AND query = '' AND backend_start < now() - interval '0.2 s'
+"""
 
 
 @dataclass(frozen=True)
@@ -149,10 +155,11 @@ def copy_while_the_schema_changes(operator: Operator, source: Patroni) -> int:
 
 
 def switch(operator: Operator, source: Patroni) -> subprocess.Popen[str]:
-    """Begin the switch, and paste the command that it prints."""
+    """Begin the switch, and paste the command that it prints once it watches the source."""
     switching = operator.start("migrate", "switch", "--yes", "--json")
     command = next((line for line in switching.stderr if "patronictl demote-cluster" in line), "")
     assert command, operator.output(switching)
+    wait_for("the watch", lambda: any(source.query(name, WATCHED) for name in source.addresses), 60)
     print(command, patroni_source.run(source, command))
     return switching
 
@@ -213,8 +220,10 @@ def test_a_patroni_cluster_moves_in_and_back_and_in_again_and_loses_no_commit(tm
             source.healthy_leader()
 
             began = time.time()
-            assert json.loads(operator.output(switch(operator, source)))["notes"] == []
+            answer = json.loads(operator.output(switch(operator, source)))
+            assert answer["notes"] == []
             pauses["switch"] = pause_since(recorder, source, began)
+            pauses["switch, as reported"] = answer["pause_s"]
             assert through_the_pooler(operator.cluster) == "f"
             wait_for("WAL to be archived", lambda: is_archiving(operator.cluster), 180, every_s=2)
 
