@@ -1,5 +1,4 @@
 ---
 rolling_last: false
 rolling_stops_postgresql: true
-rolling_lose_logical_slots: "{{ update_lose_logical_slots | default(false) | bool }}"
 rolling_lose_unlogged_rows: "{{ primacy_lose_unlogged_rows | bool or update_lose_unlogged_rows | default(false) | bool }}"

@@ -8,5 +8,4 @@ argument_specs:
       rolling_tasks: {type: str, required: true, description: "The step's task file in that role."}
       rolling_stops_postgresql: {type: bool, description: "Switch over first, and wait for a healthy cluster."}
       rolling_last: {type: bool, description: "The standbys are done; do not skip the primary."}
-      rolling_lose_logical_slots: {type: bool, description: "Accept a switchover that loses logical replication slots, in this run."}
       rolling_lose_unlogged_rows: {type: bool, description: "Accept a switchover that empties unlogged tables, in this run."}

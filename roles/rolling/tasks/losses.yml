@@ -6,7 +6,7 @@
     arguments:
       step: check_losses
       node: "{{ inventory_hostname }}"
-      loses_slots: "{{ rolling_lose_logical_slots | bool }}"
+      loses_slots: "{{ update_lose_logical_slots | default(false) | bool }}"
       loses_unlogged: "{{ rolling_lose_unlogged_rows | bool }}"
   register: rolling__losses
   check_mode: false

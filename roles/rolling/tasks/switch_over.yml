@@ -6,7 +6,7 @@
       step: switch_over
       node: "{{ inventory_hostname }}"
       reason: "{{ hostvars[primacy_controller].primacy__lock.playbook | default('a playbook') }}"
-      loses_slots: "{{ rolling_lose_logical_slots | bool }}"
+      loses_slots: "{{ update_lose_logical_slots | default(false) | bool }}"
       loses_unlogged: "{{ rolling_lose_unlogged_rows | bool }}"
       max_wait_s: "{{ rolling__max_wait_s }}"
   register: rolling__switched
