@@ -6,10 +6,11 @@ import json
 import os
 import subprocess
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+import psycopg
 import pytest
 
 from rehearsal.peers import patroni
@@ -51,6 +52,8 @@ def patroni_on(servers: Sequence[Server], archive: Path, dynamic: dict[str, Any]
             stack.enter_context(running(server, "patroni", f"{server.home}/patroni"))
             until(lambda: (server.data / "patroni.dynamic.json").exists())  # noqa: B023
             until(lambda: _answers(server, is_standby=number > 0))  # noqa: B023
+        logical = {name for name, slot in dynamic.get("slots", {}).items() if slot["type"] == "logical"}
+        until(lambda: all(_has_slots(server, logical) for server in servers))
         until(lambda: servers[0].sql("SELECT state FROM pg_stat_replication") == [("streaming",)])
         yield
 
@@ -64,6 +67,13 @@ def _answers(server: Server, *, is_standby: bool) -> bool:
         subprocess.run((newest_bin_dir() / "pg_isready", "-qh", server.home, "-U", USER)).returncode == 0
     )
     return is_ready and server.sql("SELECT pg_is_in_recovery()") == [(is_standby,)]
+
+
+def _has_slots(server: Server, names: set[str]) -> bool:
+    """Patroni restarts a standby to give it a logical slot."""
+    with suppress(psycopg.Error):
+        return names <= {name for (name,) in server.sql("SELECT slot_name FROM pg_replication_slots")}
+    return False
 
 
 def _unpack(archive: Path, place: Path) -> Path:
