@@ -17,6 +17,7 @@ import pytest
 from ec2_lab.hosts.disk_limits import BLKIO
 from failover_agent.core.failover.degraded_volume import DEGRADED_S
 from rehearsal.cluster import Cluster
+from rehearsal.scenarios.slow_volume import stalling
 from rehearsal.scenarios.steps import TestRun, wait_for_another
 from rehearsal.waiting import wait_for, wait_until
 from tests.lab.conftest import SPEC
@@ -26,7 +27,6 @@ from tests.lab.monitor.troubles import ask
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 ALARM = "volume-degraded"
-STALL_S = 0.4
 PATIENCE_S = 120.0
 WATCH_S = DEGRADED_S + 15
 LOAD = "/srv/postgresql/load"
@@ -35,15 +35,6 @@ WRITERS = (
     f"for _ in 1 2 3 4 5 6; do while dd if=/dev/zero of={LOAD} bs=8M count=1 oflag=direct conv=notrunc"
     " status=none; do :; done & done; wait"
 )
-
-
-@contextmanager
-def stalling(cluster: Cluster, node: str) -> Iterator[None]:
-    cluster.lab.fault("disk-stall", node, "--stall", str(STALL_S), "--gap", "0.01")
-    try:
-        yield
-    finally:
-        cluster.lab.fault("disk-free", node)
 
 
 @contextmanager
@@ -104,7 +95,7 @@ def test_three_slow_volumes_cause_no_switchover(run: TestRun) -> None:
 
     with ExitStack() as stack:
         for node in cluster.nodes():
-            stack.enter_context(stalling(cluster, node))
+            stack.enter_context(stalling(cluster.lab, node))
         wait_for(
             "a long alarm", lambda: speed(cluster, primary)["degraded_s"] > WATCH_S, PATIENCE_S, every_s=2
         )
@@ -124,7 +115,7 @@ def test_a_primary_alerts_and_leaves_its_degraded_volume_and_commits_are_quick_a
 
     wait_for("earlier alerts to clear", lambda: not is_alerted(), PATIENCE_S, every_s=2)
     began = time.time()
-    with stalling(cluster, victim):
+    with stalling(cluster.lab, victim):
         slow_s = commit_s(run, time.time())
         wait_for("the alert", is_alerted, PATIENCE_S, every_s=1)
         alerted_at = time.time()

@@ -12,7 +12,7 @@ from rich.markdown import Markdown
 
 from rehearsal import frozen, release
 from rehearsal.benchmarks import comparison_page
-from rehearsal.benchmarks.delays import ASSUMED, NONE, Delays
+from rehearsal.benchmarks.delays import ASSUMED
 from rehearsal.benchmarks.figures import Measured
 from rehearsal.benchmarks.machine import OtherWork
 from rehearsal.benchmarks.measure import (
@@ -24,12 +24,14 @@ from rehearsal.benchmarks.measure import (
     spec_of,
 )
 from rehearsal.benchmarks.parts import Parts
+from rehearsal.clients.recorder import SHORT_TIMEOUTS
 from rehearsal.cluster import Cluster
 from rehearsal.demos.demo import KEPT, refuse_if_running
 from rehearsal.demos.progress import ProgressReport
 from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
 from rehearsal.peers import faults, patroni
+from rehearsal.scenarios import slow_volume
 
 PROFILE = "balanced"
 CLEAN_FAULTS = ("power_loss", "postmaster_killed", "switchover")
@@ -41,18 +43,13 @@ DEFAULT_LOOP_WAIT_S = 10
 class Column:
     """One of Primacy's columns on the page."""
 
-    profile: str = PROFILE
+    steps: tuple[str, ...] = CLEAN_FAULTS
     commit: str = ""  # whose agents run; empty: this checkout's
-    delays: Delays = NONE
-    steps: tuple[str, ...] = faults.STEPS
+    lists_nodes: bool = False
 
 
-COLUMNS = (
-    Column(),
-    Column(delays=ASSUMED),
-    Column(commit=release.LAST, steps=CLEAN_FAULTS),
-    Column("fast", steps=CLEAN_FAULTS),
-)
+COLUMNS = (Column(faults.STEPS), Column(lists_nodes=True), Column(commit=release.LAST))
+PATRONIS_STEPS = {"defaults": faults.QUICK_STEPS, "shortest": faults.STEPS}
 
 
 def compare(runs: int, lab_name: str, json_file: Path | None, page_file: Path | None, short: bool) -> bool:
@@ -63,7 +60,7 @@ def compare(runs: int, lab_name: str, json_file: Path | None, page_file: Path | 
     cluster = Cluster(Lab(lab_name))
     refuse_if_running(cluster.lab)
     release.Release(release.LAST).install()
-    asked = Request(runs, 3, (PROFILE,), lab_name, "quorum", faults.STEPS, production=True)
+    asked = request(runs, lab_name)
     command = (
         f"./run measure --peer patroni --runs {runs}{' --short' * short} --page docs/reference/benchmarks.md"
     )
@@ -87,9 +84,15 @@ def compare(runs: int, lab_name: str, json_file: Path | None, page_file: Path | 
         json_file.write_text(json.dumps(report, indent=2) + "\n")
     if page_file is not None:
         comparison_page.write(report, page_file)
-    Console().print(Markdown(comparison_page.tables(report)))
+    Console().print(Markdown(comparison_page.comparison(report)))
     parts.file.rename(KEPT / f"{lab_name}-runs.json")
     return parts.is_safe
+
+
+def request(runs: int, lab_name: str) -> Request:
+    return Request(
+        runs, 3, (PROFILE,), lab_name, "quorum", production=True, delays=ASSUMED, client=SHORT_TIMEOUTS
+    )
 
 
 def _measure_primacy(cluster: Cluster, asked: Request, parts: Parts) -> None:
@@ -97,14 +100,14 @@ def _measure_primacy(cluster: Cluster, asked: Request, parts: Parts) -> None:
 
     Each turn begins on a new copy, so that `pg_wal`, which pg_rewind copies, is about as small as Patroni's.
     """
-    regions = {column: _frozen(cluster, asked, column.profile, column.commit) for column in COLUMNS}
+    regions = {column: _frozen(cluster, asked, column.commit) for column in COLUMNS}
     for number, runs in enumerate(runs_by_turn(asked.runs)):
         for column, region in regions.items():
             if parts.has(repr(column), str(number)):
                 continue
             _thaw(cluster, asked, region)
-            turn = replace(asked, runs=runs, only=column.steps, delays=column.delays)
-            measured = measure_profile(cluster, turn, column.profile, column.commit)
+            turn = replace(asked, runs=runs, only=column.steps, lists_nodes=column.lists_nodes)
+            measured = measure_profile(cluster, turn, PROFILE, column.commit)
             show(Console(stderr=True), measured)
             parts.add(measured, repr(column), str(number))
 
@@ -113,21 +116,18 @@ def runs_by_turn(runs: int) -> list[int]:
     return [len(range(turn, runs, TURNS)) for turn in range(min(runs, TURNS))]
 
 
-def _frozen(cluster: Cluster, asked: Request, profile: str, commit: str) -> str:
-    """Return the frozen region of a column. Another profile is a changed copy of the first."""
-    spec = spec_of(asked, profile)
+def _frozen(cluster: Cluster, asked: Request, commit: str) -> str:
+    """Return the frozen region that `commit` has built, or this checkout."""
+    spec = spec_of(asked, PROFILE)
     with frozen.reserved(spec, variant=f"benchmark {commit}") as region:
         if frozen.is_usable(region):
             return region
 
         if commit:
-            prepare_with_release(cluster, asked, profile, commit)
-        elif profile == PROFILE:
-            _empty(cluster)
-            prepare(cluster, asked, profile)
+            prepare_with_release(cluster, asked, PROFILE, commit)
         else:
-            _thaw(cluster, asked, _frozen(cluster, asked, PROFILE, ""))
-            prepare(cluster, asked, profile)
+            _empty(cluster)
+            prepare(cluster, asked, PROFILE)
 
         if not frozen.freeze(cluster, spec, region):
             raise BuildFailed("the checkout changed during the build", hint="Measure in a separate clone.")
@@ -163,20 +163,24 @@ def _measure_without_a_peer(cluster: Cluster, runs: int, parts: Parts) -> None:
 
 
 def _measure_patroni(cluster: Cluster, asked: Request, parts: Parts) -> None:
-    left = {name: [step for step in faults.STEPS if not parts.has(name, step)] for name in patroni.SETTINGS}
+    left = {
+        name: [step for step in steps if not parts.has(name, step)] for name, steps in PATRONIS_STEPS.items()
+    }
     left = {name: steps for name, steps in left.items() if steps}
     if not left:
         return
 
     story = ProgressReport(Console(stderr=True))
-    _thaw(cluster, asked, _frozen(cluster, asked, PROFILE, ""))
+    _thaw(cluster, asked, _frozen(cluster, asked, ""))
+    verifier = cluster.query(cluster.primary(), patroni.VERIFIER)
     with patroni.installed(cluster) as versions:
         for name, steps in left.items():
             story.say(f"starting Patroni with its {name} settings")
-            peer = patroni.start(cluster, name)
+            peer = patroni.start(cluster, name, verifier)
             loop_wait_s = patroni.SETTINGS[name].get("loop_wait", DEFAULT_LOOP_WAIT_S)
             for step in steps:
                 other_work = OtherWork.now(asked.lab)
-                done = tuple(faults.repeat(peer, step, asked.runs, loop_wait_s, story.say))
+                runs = min(asked.runs, TURNS) if step == slow_volume.NAME else asked.runs  # as many as ours
+                done = tuple(faults.repeat(peer, step, runs, loop_wait_s, story.say))
                 one = Measured(name, done, versions, "synchronous", stack="patroni", nodes=asked.nodes)
                 parts.add(replace(one, other_cores=other_work.cores_until_now(asked.lab)), name, step)

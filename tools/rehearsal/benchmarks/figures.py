@@ -62,6 +62,7 @@ class Measured:
     other_cores: float = 0.0  # what other work on the machine used meanwhile
     release: str = ""  # whose agents ran; empty: this checkout's
     delays: Delays = NONE
+    lists_nodes: bool = False  # the client needed no virtual IP
 
     @property
     def good(self) -> bool:

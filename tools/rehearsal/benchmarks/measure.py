@@ -39,7 +39,7 @@ from rehearsal.benchmarks.figures import Measured
 from rehearsal.benchmarks.machine import OtherWork
 from rehearsal.benchmarks.series import Reading
 from rehearsal.clients import load
-from rehearsal.clients.recorder import DEFAULT_SETTINGS, Recorder
+from rehearsal.clients.recorder import DEFAULT_SETTINGS, Recorder, listing
 from rehearsal.cluster import CHANGE_S, ORDER_S, Cluster, ClusterSpec
 from rehearsal.demos.demo import KEPT, build, refuse_if_running
 from rehearsal.demos.progress import ProgressReport
@@ -62,9 +62,11 @@ from rehearsal.scenarios.faults import (
     throttled_power_loss,
 )
 from rehearsal.scenarios.floor import read_floor_s
+from rehearsal.scenarios.isolation import isolated
 from rehearsal.scenarios.monitors import power_loss_monitors_disk_full, power_loss_monitors_stopped
 from rehearsal.scenarios.phases import has_rewound
 from rehearsal.scenarios.sealing import replay_blocked
+from rehearsal.scenarios.slow_volume import slow_volume
 from rehearsal.scenarios.steps import StepResult, TestRun, power_loss, switchover
 from rehearsal.waiting import wait_until
 
@@ -85,6 +87,8 @@ STEPS: dict[str, Perform] = {
     "host_paused": host_paused,
     "backend_killed": backend_killed,
     "large_packets_lost": large_packets_lost,
+    "isolated": isolated,
+    "slow_volume": slow_volume,
     "storage_hung": storage_hung,
     "disk_full": disk_full,
     "replay_blocked": replay_blocked,
@@ -149,6 +153,8 @@ class Request:
     last_release: bool = False  # then repeat everything on a cluster of the last release
     init: bool = False  # with all the settings that `primacy init --production` writes
     delays: Delays = NONE
+    client: str = DEFAULT_SETTINGS  # in addition to the service file's
+    lists_nodes: bool = False  # the client needs no virtual IP
 
     @property
     def two_versions(self) -> bool:
@@ -176,6 +182,8 @@ class Request:
         return " ".join([*words, "--page FILE"])
 
     def runs_of(self, name: str) -> int:
+        if name == "slow_volume":
+            return 1
         return self.runs if self.only or name not in LONG else min(self.runs, LONG_RUNS_MAX)
 
 
@@ -302,6 +310,7 @@ def measure_profile(cluster: Cluster, asked: Request, profile: str, release: str
         other_work.cores_until_now(asked.lab),
         release,
         asked.delays,
+        asked.lists_nodes,
     )
 
 
@@ -328,32 +337,43 @@ def read(
 def repeat(
     cluster: Cluster, spec: ClusterSpec, asked: Request, story: ProgressReport
 ) -> Iterator[StepResult | DisturbanceResult]:
-    """Run the requested steps and disturbances, each time on a healthy cluster."""
-    conninfo = f"service=writer {DEFAULT_SETTINGS}"
-    with Recorder(
-        cluster.lab, cluster.app, cluster.nodes(), bool(asked.pooler), conninfo=conninfo
-    ) as recorder:
-        run = TestRun(cluster, recorder, spec.nodes, story.say, spec.profile, cluster.mode(), asked.still_s)
-        run = replace(run, late_routes_s=asked.delays.routes_s)
-        crashed_at = 0.0
-        for name in asked.only or DEFAULT:
-            for number in range(asked.runs_of(name)):
-                primary = cluster.wait_until_healthy(spec.nodes)["holder"]
-                if spec.stack == "pacemaker":  # it may still be starting resources on a rejoined node
-                    cluster.lab.execute(primary, "crm_resource", "--wait", timeout_s=ORDER_S)
+    """Run the requested steps and disturbances, each time on a healthy cluster and with new connections."""
+    hosts = listing(cluster.nodes().values()) if asked.lists_nodes else ""
+    conninfo = f"service=writer {asked.client} {hosts}"
+    mode = cluster.mode()
+    crashed_at = 0.0
+    for name in asked.only or DEFAULT:
+        for number in range(asked.runs_of(name)):
+            primary = cluster.wait_until_healthy(spec.nodes)["holder"]
+            if spec.stack == "pacemaker":  # it may still be starting resources on a rejoined node
+                cluster.lab.execute(primary, "crm_resource", "--wait", timeout_s=ORDER_S)
+            healthy_at = time.time()
+
+            recorder = Recorder(
+                cluster.lab, cluster.app, cluster.nodes(), bool(asked.pooler), conninfo=conninfo
+            )
+            run = TestRun(cluster, recorder, spec.nodes, story.say, spec.profile, mode, asked.still_s)
+            with recorder:
                 # A node that has just rejoined does not vote for one TTL (P1), which would delay a failover.
-                wait_until(time.time() + run.ttl_s)
+                wait_until(healthy_at + run.ttl_s)
                 if name == "backend_killed":  # sooner, it would count as a crash loop
                     wait_until(crashed_at + IN_A_ROW_S + REPORT_AGE_S)
+                done = _perform(name, replace(run, late_routes_s=asked.delays.routes_s))
 
-                done = STEPS[name](run) if name in STEPS else disturb(run, name)
-                if isinstance(done, StepResult):
-                    crashed_at = done.began_at if name == "backend_killed" else crashed_at
-                    served_at = done.began_at + done.phases["first_write"]
-                    floor_s = read_floor_s(cluster.lab, done.began_at, served_at)
-                    done = replace(done, floor_s=floor_s, rewound=has_rewound(cluster.lab, done.began_at))
-                story.say(f"{number + 1}. {told(done)}")
-                yield done
+            if isinstance(done, StepResult) and name == "backend_killed":
+                crashed_at = done.began_at
+            story.say(f"{number + 1}. {told(done)}")
+            yield done
+
+
+def _perform(name: str, run: TestRun) -> StepResult | DisturbanceResult:
+    if name not in STEPS:
+        return disturb(run, name)
+
+    done, lab = STEPS[name](run), run.cluster.lab
+    served_at = done.began_at + done.phases["first_write"]
+    floor_s = read_floor_s(lab, done.began_at, served_at)
+    return replace(done, floor_s=floor_s, rewound=has_rewound(lab, done.began_at))
 
 
 def told(done: StepResult | DisturbanceResult) -> str:
@@ -362,6 +382,8 @@ def told(done: StepResult | DisturbanceResult) -> str:
         unsafe += "" if done.alone is None else f", on one disk only {done.alone}"
         pooled = f", {done.pooled_outage_s:.2f} s through the pooler" if done.pooled_outage_s else ""
         outage = f"outage {done.outage_s:.2f} s{pooled}, floor {done.floor_s:.2f} s"
+        outage += f", {done.patient_outage_s:.2f} s with patient logins" if done.patient_outage_s else ""
+        outage += f", slow for {done.slow_s:g} s" if done.slow_s else ""
         rejoin = f"rejoin {done.rejoined_s:.1f} s{' with a rewind' if done.rewound else ''}"
         return f"{done.name}: {outage}, {rejoin}, {unsafe}, phases {done.phases}"
     gaps = f"longest stall {done.longest_gap_s:.2f} s, due to the agent {done.agents_gap_s:.2f} s"

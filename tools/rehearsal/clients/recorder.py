@@ -6,6 +6,7 @@ import contextlib
 import json
 import re
 import time
+from collections.abc import Iterable
 
 from primacy.node.drill.attempts import CONNECT_S
 from rehearsal.clients import writer
@@ -18,12 +19,14 @@ from rehearsal.waiting import wait_for
 POOL = "pool"  # the client through the pooler
 POOLED_CONNECT_S = 5.0  # pgpool itself logs in to the writer and to a reader before it answers
 DEFAULT_SETTINGS = "keepalives=0"  # like Linux's default, which sends the first one after two hours
+# Nothing resets a connection to a node's own address. This is as short as that of `primacy drill`.
+SHORT_TIMEOUTS = "tcp_user_timeout=1000"
 INTERVAL_S = 0.01
 DIRECT_INTERVAL_S = 0.1
 VISIT_S = 0.2
-VISITORS_CONNECT_S = 2.0  # as in the service files: a login that survives retransmissions counts
+QUERY_TIMEOUT_S = 1.0
 IDS_PER_STREAM = 10_000_000
-IDS_PER_SECOND = 1_000_000_000  # so that recorders started at different times never write the same ID
+IDS_PER_TENTH = 200_000_000  # of a second, so that recorders that start in turn never write the same ID
 
 
 class Acks(list[Ack]):
@@ -46,10 +49,13 @@ class Recorder:
         connect_s: float = CONNECT_S,
         conninfo: str = "service=writer",
         is_visitor: bool = False,
+        timeout_s: float = 0,
     ) -> None:
         """Set up clients on host `app` for `nodes` (name to address). `pooled` adds one via the pooler."""
         first = first_id()
-        streams: list[tuple[object, ...]] = [("writer", conninfo, every_s, first, connect_s, is_visitor)]
+        streams: list[tuple[object, ...]] = [
+            ("writer", conninfo, every_s, first, connect_s, is_visitor, timeout_s)
+        ]
         for number, (node, address) in enumerate(sorted(nodes.items()), start=1):
             dsn = f"{conninfo} host={address} target_session_attrs=any keepalives=1"  # nothing resets it
             streams.append((node, dsn, DIRECT_INTERVAL_S, first + number * IDS_PER_STREAM, connect_s))
@@ -73,17 +79,21 @@ class Recorder:
     def __exit__(self, *_: object) -> None:
         self._program.__exit__()
 
-    def with_new_sessions(self) -> Recorder:
+    def with_new_sessions(self, connect_s: float) -> Recorder:
         """Return another recorder, whose only client opens a session for each of its large rows."""
         return Recorder(
             self._lab,
             self._app,
             {},
             every_s=VISIT_S,
-            connect_s=VISITORS_CONNECT_S,
-            conninfo=self._conninfo,
+            connect_s=connect_s,
+            conninfo=f"{self._conninfo} tcp_user_timeout=0",
             is_visitor=True,
         )
+
+    def with_a_timeout(self) -> Recorder:
+        """Return another recorder, whose only client cancels a write after QUERY_TIMEOUT_S."""
+        return Recorder(self._lab, self._app, {}, conninfo=self._conninfo, timeout_s=QUERY_TIMEOUT_S)
 
     def acks(self) -> list[Ack]:
         return list(self._acks)
@@ -120,5 +130,10 @@ class Recorder:
         return None
 
 
+def listing(addresses: Iterable[str]) -> str:
+    """Return the settings with which a client finds the primary among these nodes, without a virtual IP."""
+    return f"host={','.join(addresses)} load_balance_hosts=random"
+
+
 def first_id() -> int:
-    return int(time.time()) * IDS_PER_SECOND
+    return int(time.time() * 10) * IDS_PER_TENTH

@@ -13,10 +13,12 @@ Output is one JSON array per line, with Unix times: [via, id, sent, received, no
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 import os
 import sys
 import time
+from collections.abc import Iterator
 
 import psycopg
 
@@ -46,10 +48,11 @@ async def stream(
     first_id: int,
     connect_s: float = CONNECT_S,
     is_visitor: bool = False,
+    timeout_s: float = 0,
 ) -> None:
     """Write first_id, first_id + 1, … until cancelled, one every `interval_s` at most.
 
-    A visitor opens a session for each write, and its rows are large.
+    A visitor opens a session for each write, and its rows are large. A write is canceled after `timeout_s`.
     """
     next_id = first_id
     while True:
@@ -60,7 +63,8 @@ async def stream(
                 tick = time.monotonic()
                 next_id += 1
                 try:
-                    await write(connection, via, next_id, LARGE_BYTES if is_visitor else 0)
+                    with canceled_after(connection, timeout_s):
+                        await write(connection, via, next_id, LARGE_BYTES if is_visitor else 0)
                 except psycopg.errors.ReadOnlySqlTransaction:
                     await until_promoted(connection, interval_s)
                 await asyncio.sleep(max(0.0, interval_s - (time.monotonic() - tick)))
@@ -69,6 +73,23 @@ async def stream(
         except (psycopg.Error, OSError):
             pass
         close(connection)
+
+
+@contextlib.contextmanager
+def canceled_after(connection: Connection, timeout_s: float) -> Iterator[None]:
+    """Send a cancel request if the block lasts `timeout_s`, as a driver's query timeout does. 0: never."""
+
+    async def cancel() -> None:
+        await asyncio.sleep(timeout_s)
+        with contextlib.suppress(psycopg.Error):
+            await connection.cancel_safe(timeout=timeout_s)
+
+    timer = asyncio.create_task(cancel()) if timeout_s else None
+    try:
+        yield
+    finally:
+        if timer:
+            timer.cancel()
 
 
 async def until_promoted(connection: Connection, interval_s: float) -> None:
@@ -102,6 +123,7 @@ async def until_stdin_ends() -> None:
 async def main(streams: list[tuple[str, str, float, int, float]]) -> None:
     tasks = [asyncio.create_task(stream(*one)) for one in streams]
     await until_stdin_ends()
+    asyncio.get_running_loop().set_exception_handler(lambda *_: None)  # logins under way may yet be refused
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)

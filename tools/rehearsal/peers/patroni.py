@@ -8,6 +8,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import secrets
 import shutil
 import subprocess
 import sys
@@ -15,9 +16,11 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Any
 
 from ec2_lab.image import mirror, recipe
 from rehearsal.aws import port_open
+from rehearsal.clients.recorder import SHORT_TIMEOUTS, listing
 from rehearsal.cluster import ROOT, Cluster
 from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
@@ -26,16 +29,14 @@ from rehearsal.waiting import wait_for
 VERSION = "4.1.5"
 PORT, API_PORT, ETCD_PORT, ETCD_PEER_PORT = 5499, 8018, 2379, 2380  # not behind the gate, and not the agent's
 HOME, DATA = "/opt/peer", "/srv/postgresql/peer"
+ETCD_DATA = "/var/lib/peer-etcd"  # etcd needs a disk of its own
 SETTINGS: dict[str, dict[str, int]] = {
     "defaults": {},
     # The least that its manual allows: loop_wait + 2 * retry_timeout <= ttl, and ttl >= 20.
     "shortest": {"ttl": 20, "loop_wait": 1, "retry_timeout": 3, "primary_start_timeout": 0},
 }
-# Nothing resets connections to a failed node, so its client must list all nodes and time out by itself.
-CLIENT = (
-    "user=postgres dbname=postgres target_session_attrs=read-write load_balance_hosts=random sslmode=disable"
-    " connect_timeout=2 keepalives_idle=1 keepalives_interval=1 keepalives_count=1 tcp_user_timeout=2000"
-)
+TLS = "/etc/primacy/tls"  # the certificates of the cluster that it replaces
+VERIFIER = "select rolpassword from pg_authid where rolname = 'app'"
 PYTHON = f"/usr/bin/env PYTHONPATH={HOME}/python /usr/bin/python3"
 UNIT = """\
 [Unit]
@@ -60,8 +61,8 @@ print(urllib.request.urlopen(sys.argv[1], sys.argv[2].encode() or None, timeout=
 """
 REMOVE = f"""
 systemctl disable -q --now peer-patroni peer-etcd
-rm -rf {DATA}
-install -d -m 700 -o postgres -g postgres {DATA}
+rm -rf {DATA} {ETCD_DATA}
+install -d -m 700 -o postgres -g postgres {DATA} {ETCD_DATA}
 """
 
 
@@ -72,7 +73,8 @@ class Patroni:
 
     @property
     def conninfo(self) -> str:
-        return f"host={','.join(self.addresses.values())} port={PORT} {CLIENT}"
+        """The client of Primacy's runs with the list of nodes, at Patroni's port."""
+        return f"service=writer {SHORT_TIMEOUTS} {listing(self.addresses.values())} port={PORT}"
 
     def healthy_leader(self) -> str:
         """Wait until all standbys stream and one of them is synchronous, and return the leader."""
@@ -106,6 +108,10 @@ class Patroni:
         if not said.startswith("Successfully"):
             raise BuildFailed(f"Patroni's switchover failed: {said}", hint="See journalctl -u peer-patroni.")
 
+    def restart(self, node: str) -> None:
+        """Restart etcd, Patroni and PostgreSQL, which ends all connections to and from `node`."""
+        self.cluster.lab.execute(node, "systemctl", "restart", "peer-etcd", "peer-patroni", timeout_s=120)
+
     def _call(self, node: str, path: str, body: str = "") -> str:
         url = f"http://{self.addresses[node]}:{API_PORT}{path}"
         return self.cluster.lab.execute(node, "python3", "-c", CALL, url, body, check=False, timeout_s=90)
@@ -132,10 +138,31 @@ def copy_programs(lab: Lab, host: str, debian: int = 0) -> None:
         subprocess.run(lab.command("exec", host, "--", "sh", "-c", unpack), stdin=packed, check=True)
 
 
-def start(cluster: Cluster, settings: str) -> Patroni:
-    """Replace any earlier Patroni cluster by a new one in synchronous mode."""
-    addresses = cluster.nodes()
-    return start_on(cluster, addresses, lambda node: configuration(node, addresses, settings))
+def start(cluster: Cluster, settings: str, verifier: str) -> Patroni:
+    """Replace any earlier Patroni cluster by a new one. `verifier` is that of the application's password."""
+    addresses, password = cluster.nodes(), secrets.token_hex()
+    peer = start_on(
+        cluster, addresses, lambda node: _secured(configuration(node, addresses, settings), password)
+    )
+
+    leader = peer.healthy_leader()
+    peer.query(leader, f"CREATE ROLE app LOGIN PASSWORD '{verifier}' IN ROLE pg_read_all_stats")
+    peer.query(leader, "CREATE DATABASE app OWNER app")
+    return peer
+
+
+def _secured(plain: dict[str, Any], password: str) -> dict[str, Any]:
+    """Require TLS and SCRAM of clients and standbys, as Primacy does."""
+    server = plain["postgresql"]
+    certificate = {"ssl": "on", "ssl_cert_file": f"{TLS}/server.crt", "ssl_key_file": f"{TLS}/server.key"}
+    login = {"password": password, "sslmode": "verify-ca", "sslrootcert": f"{TLS}/ca.crt"}
+    entries = ("host {} all 127.0.0.1/32 trust", "hostssl {} all 0.0.0.0/0 scram-sha-256")
+    changes = {
+        "parameters": server["parameters"] | certificate,
+        "authentication": {name: user | login for name, user in server["authentication"].items()},
+        "pg_hba": [entry.format(database) for entry in entries for database in ("all", "replication")],
+    }
+    return plain | {"postgresql": server | changes}
 
 
 def start_on(cluster: Cluster, addresses: Mapping[str, str], configure: Callable[[str], object]) -> Patroni:
@@ -147,7 +174,7 @@ def start_on(cluster: Cluster, addresses: Mapping[str, str], configure: Callable
     for node, at in addresses.items():
         client, peer = f"http://{at}:{ETCD_PORT}", f"http://{at}:{ETCD_PEER_PORT}"
         etcd = (
-            f"{HOME}/etcd --name {node} --data-dir {DATA}/etcd --initial-cluster {peers}"
+            f"{HOME}/etcd --name {node} --data-dir {ETCD_DATA} --initial-cluster {peers}"
             f" --listen-client-urls {client} --advertise-client-urls {client}"
             f" --listen-peer-urls {peer} --initial-advertise-peer-urls {peer}"
         )
@@ -164,7 +191,7 @@ def start_on(cluster: Cluster, addresses: Mapping[str, str], configure: Callable
     return Patroni(cluster, addresses)
 
 
-def configuration(node: str, addresses: Mapping[str, str], settings: str) -> dict[str, object]:
+def configuration(node: str, addresses: Mapping[str, str], settings: str) -> dict[str, Any]:
     here = addresses[node]
     return {
         "scope": "peer",

@@ -42,6 +42,8 @@ class StepResult:
     floor_s: float = 0.0  # PostgreSQL's own shutdown and promotion
     rewound: bool | None = None  # whether a node needed pg_rewind; None: not looked up
     alone: int | None = None  # acknowledged while on one disk only; None: not checked
+    patient_outage_s: float | None = None  # of a client that gives each login long; None: there was none
+    slow_s: float | None = None  # for which commits were slow; None: not measured
 
     @property
     def good(self) -> bool:
@@ -208,6 +210,13 @@ def result(
         victim=deposed.node if deposed else "",
         pooled_outage_s=round(pooled.seconds, 3) if pooled else None,
     )
+
+
+def with_losses_of(acks: list[Ack], done: StepResult, run: TestRun, may_lose_since: float) -> StepResult:
+    """Add the lost writes of a further client to a step's result."""
+    gone = lost(acks, run.recorder.present())
+    forbidden = [ack for ack in gone if run.mode != "async" or not excused(ack, may_lose_since)]
+    return done.with_more_lost(len(gone), len(forbidden))
 
 
 def late_acks(run: TestRun, deposed: Reign, since: float, healed_at: float) -> list[Ack]:
