@@ -54,7 +54,6 @@ class PrimaryRouter:
             self._context.forwarder.record_route_here()
         self._reset_connections()  # another node may pass the clients on, so do not wait for the API
         self._repair()
-        self._create_for_migration()
         self.routes.read_if_due()
         self._save_clients()
 
@@ -109,22 +108,6 @@ class PrimaryRouter:
         if is_routed_as_holder and epoch != self._routed_epoch:
             self._routed_epoch = epoch
             context.journal.phase("routed", epoch)
-
-    def _create_for_migration(self) -> None:
-        """As the standby leader of a migration, create the routes that the switch would wait for.
-
-        The address is not bound yet, so a client is refused at once (R3). Without a route, its connection
-        would hang until it times out, even if the cluster serves by then. No existing route is changed.
-        """
-        context = self._context
-        epoch = context.keeper.leading_epoch()
-        if not epoch or context.regions is None or not context.regions.partner.is_foreign:
-            return
-
-        for endpoint in self._endpoints:
-            for table, target in sorted(self.routes.targets(endpoint.vip).items()):
-                if not target:
-                    self.routes.point(table, endpoint, context.settings.interface_id, epoch, lambda: True)
 
     def is_routed(self) -> bool:
         """True if this node is primary, and EC2 has accepted or shown all its routes in this epoch."""

@@ -207,12 +207,11 @@ def test_nothing_but_the_switch_promotes_and_a_source_that_is_promoted_by_hand_i
     until(lambda: state(world) == "detached")  # as of the agent's next round
 
 
-def test_the_writer_is_routed_before_the_pause_which_lasts_from_a_smart_shutdown_until_it_is_reached(
+def test_the_pause_lasts_from_a_smart_shutdown_until_the_writer_is_reached(
     world: World, servers: tuple[Server, Server]
 ) -> None:
     operator = Operator(world, servers)
     operator.move_in()
-    until(lambda: world.route() == world.status("db1")["holder"])
 
     begun = operator.run("begin")
     waiting = operator.begin("complete", f"--token={begun['token']}")

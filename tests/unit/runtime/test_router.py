@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import threading
-from dataclasses import replace
 from itertools import pairwise
-from types import SimpleNamespace
 
 import pytest
 from tests.support.egress import NodeRoutes
@@ -16,7 +14,6 @@ from tests.support.world import World
 from failover_agent.core.model import Endpoint, Unknown
 from failover_agent.errors import RouteTableMissing
 from failover_agent.runtime.egress.watch import POLL_S
-from failover_agent.runtime.endpoints import PrimaryRouter
 from failover_agent.runtime.routes import CHANGING_S, RECONCILE_S, THROTTLED_CHANGE_S, THROTTLED_READ_S
 from primacy_base.common.threads import Threads, Work
 
@@ -283,27 +280,3 @@ def test_a_lease_lost_while_the_address_is_looked_at_moves_no_route(monkeypatch:
     assert [kind for kind, _ in routes_of.calls if kind == "point"] == []
     monkeypatch.undo()
     assert not node.agent.keeper.holds(1)
-
-
-@pytest.mark.guard
-@pytest.mark.parametrize(
-    ("leads", "is_migration", "target"), [(True, True, "eni-db1"), (True, False, ""), (False, True, "")]
-)
-def test_only_a_migrations_standby_leader_routes_ahead_and_it_replaces_no_route(
-    monkeypatch: pytest.MonkeyPatch, leads: bool, is_migration: bool, target: str
-) -> None:
-    world = World("db1", "db2")
-    world.bring_up()
-    agent = world.nodes["db1"].agent
-    context = agent.context
-    epoch = context.keeper.routing_epoch()
-    monkeypatch.setattr(context.keeper, "routing_epoch", lambda: 0)
-    monkeypatch.setattr(context.keeper, "leading_epoch", lambda: epoch if leads else 0)
-    regions = SimpleNamespace(partner=SimpleNamespace(is_foreign=is_migration))
-    router = PrimaryRouter(replace(context, regions=regions))  # type: ignore[arg-type]  # all that it reads
-    world.tables |= {"rtb-a": "", "rtb-b": "eni-of-the-source"}
-
-    router.routes.read(context.settings.vips())
-    router.round()
-
-    assert world.tables == {"rtb-a": target, "rtb-b": "eni-of-the-source"}
