@@ -165,6 +165,8 @@ class _Run:
         for volume_id in replacement.outdated_volumes(survey.ec2, planned.settings.name, host):
             command = f"aws ec2 delete-volume --region {planned.settings.region} --volume-id {volume_id}"
             say(f"An old data volume of {host} is billed until you run: {command}")
+        if planned.kept_volume and len(survey.node_zones) > 1:
+            say("If 0.4.0 or another node last used this volume, its marks are lost: run `primacy verify`.")
         if planned.role == "db" and planned.settings.has("partner") and not self.partner:
             say(f"Now run `primacy -i PARTNER_INVENTORY apply`. Until then, the partner refuses {host}.")
 
