@@ -192,6 +192,14 @@ def decode_on(servers: Servers) -> None:
     servers[0].sql("SELECT pg_create_logical_replication_slot('feed', 'test_decoding')")
 
 
+def has_dropped_its_slot(node: Node) -> bool:
+    with suppress(psycopg.Error):  # it restarts
+        node.sql(
+            "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = 'feed'"
+        )
+    return not (node.plan.data_dir / "pg_replslot/feed").exists()
+
+
 def test_a_plain_servers_slot_survives_a_killed_switch_and_returns(world: World, servers: Servers) -> None:
     decode_on(servers)
     operator = move_in(world, servers)
@@ -207,7 +215,7 @@ def test_a_plain_servers_slot_survives_a_killed_switch_and_returns(world: World,
 
     primary.sql("INSERT INTO t VALUES (3)")
     operator.killed("move-returned", "back")
-    until(lambda: not (primary.plan.data_dir / "pg_replslot/feed").exists())  # C4
+    until(lambda: has_dropped_its_slot(primary))  # as its agent does once another node leads (C4)
     action = operator.run("back")["action"]
     operator.demote(action)  # its commands, and the restart
     servers[0].shell(action["then"].rpartition("run: ")[2])

@@ -339,7 +339,7 @@ def _settle_slots(move: Move, primary: str, unfit: dict[str, str]) -> list[str]:
 def _await_fence(move: Move, begun: Handover, timeout_s: float) -> tuple[Fork, float | None]:
     """Return the end of the source's WAL, and when it last had a primary. A timeout cancels the switch."""
     wrote_at = None
-    for left_s in poll(timeout_s, 0):
+    for left_s in poll(timeout_s, restart.ASK_S):
         servers, nodes = move.both_sides()  # a node that is seen too early only lacks WAL
         why = fence.why_not_fenced(servers, move.names(servers), move.plan.members)
         why = why or _why_patroni_would_promote(move, servers)
