@@ -24,7 +24,6 @@ from rehearsal.benchmarks.measure import (
     spec_of,
 )
 from rehearsal.benchmarks.parts import Parts
-from rehearsal.clients.recorder import SHORT_TIMEOUTS
 from rehearsal.cluster import Cluster
 from rehearsal.demos.demo import KEPT, refuse_if_running
 from rehearsal.demos.progress import ProgressReport
@@ -91,7 +90,7 @@ def compare(runs: int, lab_name: str, json_file: Path | None, page_file: Path | 
 
 def request(runs: int, lab_name: str) -> Request:
     return Request(
-        runs, 3, (PROFILE,), lab_name, "quorum", production=True, delays=ASSUMED, client=SHORT_TIMEOUTS
+        runs, 3, (PROFILE,), lab_name, "quorum", production=True, delays=ASSUMED, short_timeouts=True
     )
 
 

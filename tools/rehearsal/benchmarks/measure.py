@@ -39,7 +39,7 @@ from rehearsal.benchmarks.figures import Measured
 from rehearsal.benchmarks.machine import OtherWork
 from rehearsal.benchmarks.series import Reading
 from rehearsal.clients import load
-from rehearsal.clients.recorder import DEFAULT_SETTINGS, Recorder, listing
+from rehearsal.clients.recorder import DEFAULT_SETTINGS, SHORT_TIMEOUTS, Recorder, listing
 from rehearsal.cluster import CHANGE_S, ORDER_S, Cluster, ClusterSpec
 from rehearsal.demos.demo import KEPT, build, refuse_if_running
 from rehearsal.demos.progress import ProgressReport
@@ -153,7 +153,7 @@ class Request:
     last_release: bool = False  # then repeat everything on a cluster of the last release
     init: bool = False  # with all the settings that `primacy init --production` writes
     delays: Delays = NONE
-    client: str = DEFAULT_SETTINGS  # in addition to the service file's
+    short_timeouts: bool = False  # the client notices a dead server without our resets
     lists_nodes: bool = False  # the client needs no virtual IP
 
     @property
@@ -339,7 +339,7 @@ def repeat(
 ) -> Iterator[StepResult | DisturbanceResult]:
     """Run the requested steps and disturbances, each time on a healthy cluster and with new connections."""
     hosts = listing(cluster.nodes().values()) if asked.lists_nodes else ""
-    conninfo = f"service=writer {asked.client} {hosts}"
+    conninfo = f"service=writer {SHORT_TIMEOUTS if asked.short_timeouts else DEFAULT_SETTINGS} {hosts}"
     mode = cluster.mode()
     crashed_at = 0.0
     for name in asked.only or DEFAULT:
