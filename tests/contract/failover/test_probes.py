@@ -79,6 +79,10 @@ class Watch:
     def begin_anew(self) -> None:
         self.worst_stuck_s = 0.0
 
+    def commits(self) -> int | None:
+        """None until the reader has its session, without which any stopped postmaster counts as stuck."""
+        return self._probes.readings().commits
+
     def is_stuck(self) -> bool:
         return liveness.is_stuck(self.health, LIMITS)
 
@@ -192,7 +196,7 @@ def test_the_scrapes_of_an_exporter_do_not_hide_a_stopped_postmaster(node: Node,
     with Watch(node) as watch, connect(node, database) as exporter:
         exporter.execute("CREATE TABLE IF NOT EXISTS orders (id int)")
         with repeating(exporter, scrape, every_s=1):
-            until(lambda: watch.health.no_commit_s > 0)
+            until(lambda: watch.commits() is not None)
             with standing_still(postmaster(node)):
                 until(watch.is_stuck)
 
@@ -213,13 +217,19 @@ def test_a_server_that_is_busy_with_reads_is_not_stuck(node: Node, query: str) -
 
 
 @pytest.mark.slow
-def test_the_monitors_long_queries_do_not_hide_a_stopped_postmaster(node: Node) -> None:
-    with Watch(node) as watch, connect(node) as monitor:
-        monitor.execute("SET application_name = 'failover-monitor jobs'")
-        with repeating(monitor, ["SELECT count(*), pg_sleep(1.5) FROM t"], every_s=0):
-            until(lambda: watch.health.no_commit_s > 0)
-            with standing_still(postmaster(node)):
-                until(watch.is_stuck)
+@pytest.mark.parametrize(("name", "is_progress"), [("failover-monitor jobs", False), ("report", True)])
+def test_the_monitors_long_queries_are_no_progress(node: Node, name: str, is_progress: bool) -> None:
+    with Watch(node) as watch, connect(node) as session:
+
+        def long_queries_count() -> bool:
+            before = watch.commits()
+            for _ in range(3):
+                session.execute("SELECT count(*), pg_sleep(2.5) FROM t")
+            return watch.commits() != before
+
+        session.execute("SELECT set_config('application_name', %s, false)", [name])
+        until(lambda: watch.commits() is not None)
+        until(lambda: long_queries_count() == is_progress, 30)  # autovacuum may write meanwhile
 
 
 def test_observation_uses_its_persistent_session_when_no_new_one_is_available(node: Node) -> None:
