@@ -1,7 +1,7 @@
 """`primacy page` in Chromium, open while the primary loses power and then all nodes do.
 
 With PRIMACY_SCREENSHOT=docs/images/page.png, it also waits for a fuller plot and saves the README's picture.
-Shrink it afterwards: `pngquant --nofs --force --ext .png docs/images/page.png`.
+Crop it below "Top SQL", and shrink it: `pngquant --nofs --force --ext .png docs/images/page.png`.
 """
 
 from __future__ import annotations
