@@ -76,7 +76,7 @@ class CopiedStateFiles(JsonStateFiles):
         self._keys = keys
         self._lock = threading.Lock()
         self._wanted: dict[str, Mapping[str, object]] | None = None
-        self._writer: threading.Thread | None = None
+        self._is_writing = False
 
         if self.load(COPY_READ) is None:
             self._read_copy()
@@ -105,9 +105,9 @@ class CopiedStateFiles(JsonStateFiles):
             if wanted == self._wanted:
                 return
             self._wanted = wanted
-            if self._writer is None:
-                self._writer = threading.Thread(target=self._write_copy, name="state-copy", daemon=True)
-                self._writer.start()
+            if not self._is_writing:
+                self._is_writing = True
+                threading.Thread(target=self._write_copy, name="state-copy", daemon=True).start()
 
     def _write_copy(self) -> None:
         while True:
@@ -123,7 +123,7 @@ class CopiedStateFiles(JsonStateFiles):
 
             with self._lock:
                 if wanted is self._wanted:
-                    self._writer = None
+                    self._is_writing = False
                     return
 
 
