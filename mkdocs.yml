@@ -68,6 +68,7 @@ nav:
       - concepts/architecture.md
       - concepts/guarantees-and-limits.md
       - concepts/failover.md
+      - concepts/endpoints.md
       - concepts/durability.md
       - concepts/dynamodb-outage.md
       - concepts/fencing.md
@@ -82,11 +83,14 @@ nav:
       - reference/node-commands.md
       - reference/playbooks.md
       - reference/settings.md
+      - reference/sizing.md
       - reference/compatibility.md
+      - reference/poolers.md
       - reference/errors.md
       - reference/agent-states.md
       - reference/alerts.md
       - reference/metrics.md
+      - reference/cloudwatch.md
       - reference/iam-ports-costs.md
       - reference/ownership.md
       - reference/benchmarks.md

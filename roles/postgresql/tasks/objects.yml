@@ -60,5 +60,5 @@
     msg: >-
       SettingHarmsPooledSessions: {{ postgresql__harmful.result | join('; ') }}. pgpool opens each
       session on the primary and a standby, so an idle timeout ends busy sessions, and serializable reads fail. HINT:
-      docs/how-to/pooling.md lists the settings that help.
+      docs/reference/poolers.md lists the settings that help.
   when: postgresql__harmful.result | default([]) | length > 0

@@ -20,7 +20,7 @@ from .limits import POOLERS, WRITER, Answers, Variables, differences, limits_of,
 
 pytestmark = pytest.mark.long
 
-PAGE = ROOT / "docs/how-to/pooling.md"
+PAGE = ROOT / "docs/reference/poolers.md"
 BEGIN, END = "<!-- clients -->", "<!-- /clients -->"
 
 

@@ -157,7 +157,7 @@ def test_only_those_who_use_cloudwatch_need_permissions_for_it(lab, settings):
 @pytest.mark.parametrize(("has_partner", "shown"), [(False, ALL), (True, {*ALL, *names.OF_PAIR})])
 def test_the_dashboard_and_the_manual_show_every_metric(has_partner, shown):
     widgets = dashboard("blue", "eu-central-1", ["db1"], [], has_partner)["widgets"]
-    page = (DOCS / "how-to/monitoring.md").read_text()
+    page = (DOCS / "reference/cloudwatch.md").read_text()
 
     assert {line[1] for widget in widgets for line in widget["properties"].get("metrics", ())} == shown
     assert shown | {alarm.name for alarm in ALARMS} <= set(re.findall(r"`([\w-]+)`", page))

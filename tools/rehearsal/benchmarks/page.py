@@ -12,7 +12,7 @@ Figures are medians (minimum-maximum) from lab hosts on one machine, not from AW
 of a fault until the old primary streams again. Each fault follows one lease TTL of health; a second failure
 within that time takes longer.
 
-The client has no keepalives: the new primary [resets its connection](../how-to/connect.md).
+The client has no keepalives: the new primary [resets its connection](../concepts/endpoints.md).
 """
 
 

@@ -21,7 +21,7 @@ primacy_strict_inventory: true # refuse what would have no effect, such as a mis
 
 primacy_backup: true # backups and WAL archive in S3 (docs/how-to/backup-and-pitr.md)
 
-failover_agent_max_staleness_s: 30 # a standby whose data is older gets no new readers (docs/how-to/read-scaling.md)
+failover_agent_max_staleness_s: 30 # a standby whose data is older gets no new readers (docs/concepts/endpoints.md)
 
 primacy_app_database: app
 primacy_app_user: app
@@ -30,5 +30,5 @@ primacy_app_user: app
 primacy_instance_types: {db: m7i.large, app: t3.small, nat: t3.micro}
 primacy_data_volume_gib: 100
 primacy_kms_key: create # encrypts all volumes; or a key ARN; or empty for the account's default EBS key
-primacy_sizing: auto # settings follow the instance type and the volume (docs/how-to/sizing.md)
+primacy_sizing: auto # settings follow the instance type and the volume (docs/reference/sizing.md)
 primacy_overcommit: strict # a query that exhausts memory fails alone (docs/how-to/sizing.md)
