@@ -18,7 +18,7 @@ from tests.lab.pacemaker.looks import SOON_S, serving, shown, wait_until_agreed,
 
 pytestmark = pytest.mark.long
 
-SPEC = ClusterSpec(2, "pacemaker", profile="patient")
+SPEC = ClusterSpec(2, "pacemaker", "async", "patient")  # in the other modes, seals decide instead of D4
 ALONE_S = 10.0
 
 
