@@ -13,6 +13,7 @@ SHOP, WAREHOUSE = "My Shop 50% off", "warehouse"
 SOON_S = 300.0
 WRITE, TAKE_AWAY = "insert into public.words values ('{}')", "delete from public.words where word = '{}'"
 COUNT = "select count(*) from public.words where word = '{}'"
+COMMIT_LEVEL = "select subsynccommit from pg_subscription"
 FOLDER = ("install", "-d", "-o", "postgres", "-g", "postgres", "-m", "0700", "/srv/postgresql/fast")
 
 
@@ -25,6 +26,8 @@ def fill(cluster: Cluster) -> None:
 def subscribe(cluster: Cluster) -> None:
     _run(cluster, "subscribe.sql")
     wait_for("the subscriber's first copy", partial(is_level, cluster), SOON_S)
+    # The agent sets it within seconds. A dump shows that, and an earlier failover disables the subscription.
+    wait_for("its synchronous_commit", lambda: try_query(cluster, WAREHOUSE, COMMIT_LEVEL) == "on", SOON_S)
 
 
 def _run(cluster: Cluster, name: str) -> None:

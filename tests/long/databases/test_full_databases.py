@@ -32,6 +32,8 @@ PREPARE = "begin; insert into public.promised values ({0}); prepare transaction 
 
 
 def switched(run: TestRun) -> StepResult:
+    """Unlogged rows would need consent. The first failover has taken them, unless this step runs alone."""
+    query(run.cluster, SHOP, "truncate public.sessions")
     return switchover(run, to=run.cluster.successor())
 
 

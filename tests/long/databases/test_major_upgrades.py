@@ -95,7 +95,7 @@ class TestEachUpgrade:
         query(cluster, SHOP, contents.WRITE.format("version to discard"))
         archive_all_wal(cluster)
 
-        restore(cluster, "--to", moment, "--yes")
+        restore(cluster, "--to", moment, "--yes", "--lose-unlogged-rows")  # an upgrade keeps them
 
         cluster.wait_until_healthy(SPEC.nodes)
         assert query(cluster, SHOP, WORDS) == kept
