@@ -10,15 +10,17 @@ import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
 
 from primacy.cli.cluster import connection
 from rehearsal.cluster import Cluster
+from rehearsal.settings_file import write_settings
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
+from tests.lab.labs import inventory_of
 
 from .command import PRIMACY, environment, primacy, start
 
@@ -241,7 +243,9 @@ def test_reports_start_no_ansible_and_are_right_after_a_failover_and_a_replaceme
     standby = cluster.successor()
     started = ("psql", "--node", standby, "-Atc", "select pg_postmaster_start_time()")
     old = ask(*started)
-    primacy(cluster, "replace", standby, "--yes", timeout_s=1800, cache=theirs)
+    whole = inventory_of("primacy", tmp_path)  # `replace` applies it, so it needs the cluster's settings
+    write_settings(Path(whole, "group_vars/all/spec.yml"), SPEC.inventory_variables())
+    primacy(replace(cluster, inventory=whole), "replace", standby, "--yes", timeout_s=1800, cache=theirs)
 
     assert old != ask(*started) == cluster.query(standby, started[-1])
     assert reports() == {cluster.primary()}
