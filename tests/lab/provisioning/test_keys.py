@@ -34,6 +34,7 @@ def address(cluster: Cluster, node: str) -> str:
 def test_postgresql_cannot_act_as_the_agent(cluster: Cluster) -> None:
     cluster.wait_until_healthy(SPEC.nodes)
     own = [cluster.query("db1", f"show ssl_{part}_file") for part in ("cert", "key")]
+    for_backups = [f"{TLS}/replication.crt", f"{TLS}/replication.key"]  # shown to the standby that is read
 
     def ask(node: str, *files: str) -> str:
         return cluster.lab.execute("db1", "python3", "-c", ASK, address(cluster, node), *files).strip()
@@ -42,11 +43,10 @@ def test_postgresql_cannot_act_as_the_agent(cluster: Cluster) -> None:
     for node in ("db1", "db2"):
         assert ask(node, f"{TLS}/node.crt", f"{TLS}/node.key") == "200"
         assert ask(node, *own) in ("refused", "403")  # the latter on a cluster that a release has built
-    readable = ("find", "/etc/primacy", "-name", "*.key", "-readable")
-    assert (
-        cluster.lab.execute("db1", "runuser", "-u", "postgres", "--", *readable, check=False).split()
-        == own[1:]
-    )
+        assert ask(node, *for_backups) == "403"
+    find = ("find", "/etc/primacy", "-name", "*.key", "-readable")
+    readable = cluster.lab.execute("db1", "runuser", "-u", "postgres", "--", *find, check=False).split()
+    assert set(readable) == {own[1], for_backups[1]}
 
 
 def test_every_member_reports_when_its_certificates_expire(cluster: Cluster) -> None:
