@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from primacy.node.rotation.settings import PATH
 from rehearsal.aws import client
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
@@ -52,9 +53,14 @@ def rotate(cluster: Cluster, *words: str) -> str:
 
 def rotated(cluster: Cluster, clients: LoginClients, times: int) -> list[dict[str, Any]]:
     """The clients keep each login during the next rotation."""
+    tried = json.loads(cluster.lab.execute(cluster.primary(), "cat", str(PATH)))["endpoints"]
+    assert {endpoint["name"] for endpoint in tried} >= {"primary", "pool"}
+
     published = []
     for _ in range(times):
-        assert re.search(" at=primary,(reader,)?pool$", rotate(cluster, "--yes"), re.M)
+        said = rotate(cluster, "--yes")
+        assert "app: the secret now names" in said
+        assert set(re.findall(r"not tested at (\w+)", said)) <= {"reader"}, said
         published.append(secret(cluster))
         clients.use(published[-1])
     return published
