@@ -13,7 +13,8 @@ def switch_over_losing_slots(to: Cluster) -> dict[str, Any]:
     """Repeat the request until it is accepted: a standby leader that has just started is refused."""
 
     def accepted() -> dict[str, Any] | None:
-        told = region(to, "switchover", "--to", name_of(to), "--yes", "--lose-logical-slots", check=False)
+        consent = ("--yes", "--lose-logical-slots", "--reason", "a test")
+        told = region(to, "switchover", "--to", name_of(to), *consent, check=False)
         if "error" in told:
             print(told["message"])
             return None
