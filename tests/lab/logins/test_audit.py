@@ -67,5 +67,9 @@ def test_no_password_is_logged(cluster, logged):
     cluster.change("alter role replicator password null")  # the agent sets it again
     wait_for_line(logged, "postgresql", "AUDIT", "CREATE ROLE", "audited")
     wait_for_line(logged, "postgresql", "AUDIT", "ALTER ROLE", "replicator")
+    has_one = "select 1 from pg_authid where rolname = 'replicator' and rolpassword is not null"
+    wait_for("the agent to set the password", lambda: bool(cluster.query(cluster.primary(), has_one)), SOON_S)
+    cluster.change("create role after_the_agent")
+    wait_for_line(logged, "postgresql", "AUDIT", "CREATE ROLE", "after_the_agent")
 
     assert [line for line in logged("postgresql") if "not-for-the-log" in line or "SHA-256$" in line] == []
