@@ -17,9 +17,9 @@ READERS = {
         """
         agent_restart_due check_prometheus check_storage find_locales find_share_dir harmful_settings
         has_migration locked_out_roles log_in login_digests outdated_collations read_mode read_node
-        read_pgbouncer read_pgpool read_versions require_forwarding require_healthy require_node_program
-        verify_agent verify_clients verify_exporters verify_iam_login verify_pooler verify_prometheus
-        wait_healthy
+        read_pgbouncer read_pgpool read_versions repository_files require_forwarding require_healthy
+        require_node_program verify_agent verify_clients verify_exporters verify_iam_login verify_pooler
+        verify_prometheus wait_healthy
         """.split()  # noqa: SIM905
     ),
 }
