@@ -52,7 +52,7 @@ Acknowledged writes lost in all other runs: {{lost}}.{{alone}}
   fault until the old primary streams again. The *floor* is PostgreSQL's own shutdown and promotion, from its
   logs of the same runs.
 - Both systems have the same client, with new connections for each run. It uses Primacy's virtual IP, or lists
-  the nodes, as it always does for Patroni. It starts a login every 0.1 s, gives each one 0.5 s, and drops a
+  the nodes, as it always does for Patroni. It starts a login every 0.1 s, gives each one 2 s, and drops a
   session whose packets go unanswered for 1 s. A more patient client sees longer outages.
 - Clients and standbys of both use TLS and SCRAM. The lab's DynamoDB, etcd and Patroni's API have no TLS.
 - Patroni {{patroni}} runs in synchronous mode, with etcd {{etcd}} on the root volumes. Its best settings are

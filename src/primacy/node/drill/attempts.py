@@ -11,7 +11,7 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-CONNECT_S = 0.5  # of one attempt; libpq's own connect_timeout cannot go below 2 s
+CONNECT_S = 2.0  # of one attempt. With less, a busy machine abandons every login that it has begun.
 EVERY_S = 0.1  # between the starts of two attempts, unless one is refused
 
 T = TypeVar("T")

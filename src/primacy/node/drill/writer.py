@@ -26,7 +26,6 @@ _INSERT = f"INSERT INTO {TABLE} VALUES (%s)"  # noqa: S608  # a constant
 _SELECT = f"SELECT id FROM {TABLE}"  # noqa: S608  # a constant
 _PUBLICATIONS = "SELECT pubname FROM pg_publication WHERE puballtables"
 INTERVAL_S = 0.05
-CONNECT_S = 2.0  # of one attempt; attempts overlap
 STOP_S = 10.0
 # As docs/how-to/connect.md advises. Keepalives do not cover a statement that was never acknowledged.
 _TCP = "keepalives_idle=1 keepalives_interval=1 keepalives_count=1 tcp_user_timeout=1000"
@@ -100,9 +99,7 @@ class Writer:
     async def _write(self) -> None:
         rows = itertools.count(1)
         while True:
-            connection = await first_of(
-                self._connect, _close, (psycopg.Error, OSError), INTERVAL_S, CONNECT_S
-            )
+            connection = await first_of(self._connect, _close, (psycopg.Error, OSError), INTERVAL_S)
             try:
                 for row in rows:
                     await connection.execute(_INSERT, (row,))
