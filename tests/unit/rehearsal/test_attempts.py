@@ -10,7 +10,6 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from primacy.node.drill import attempts
 from primacy.node.drill.attempts import first_of
 from rehearsal.clients import echo, writer
 from rehearsal.clients.program import text_of
@@ -30,8 +29,8 @@ class World:
         self.begun += 1
         return await self._answers.pop(0)()
 
-    async def connect(self) -> str:
-        found = await first_of(self.attempt, self.closed.append, (OSError,), interval_s=0.001)
+    async def connect(self, connect_s: float = 60.0) -> str:
+        found = await first_of(self.attempt, self.closed.append, (OSError,), 0.001, connect_s)
         for _ in range(3):
             await asyncio.sleep(0)  # let the cancelled tasks finish
         return found
@@ -53,8 +52,7 @@ def says(word: str) -> Attempt:
     return answer
 
 
-def test_a_silent_address_does_not_hold_up_the_next_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(attempts, "CONNECT_S", 60.0)
+def test_a_silent_address_does_not_hold_up_the_next_attempt() -> None:
     world = World(silent, silent, says("third"))
 
     assert asyncio.run(asyncio.wait_for(world.connect(), timeout=30)) == "third"
@@ -94,21 +92,22 @@ def test_of_two_that_come_one_is_used_and_the_other_closed(monkeypatch: pytest.M
     assert len(world.closed) == 1
 
 
-def test_an_attempt_that_takes_too_long_is_given_up(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(attempts, "CONNECT_S", 0.0)
-    given_up: list[str] = []
+@pytest.mark.parametrize(("connect_s", "first"), [(0.0, "given up"), (60.0, "under way")])
+def test_an_attempt_is_given_up_only_after_its_limit(connect_s: float, first: str) -> None:
+    states = ["under way"]
 
     async def notes_its_end() -> str:
         try:
             return await silent()
-        except asyncio.CancelledError:
-            given_up.append("first")
-            raise
+        finally:
+            states.append("given up")
 
-    world = World(notes_its_end, says("second"))
+    async def tells_of_the_first() -> str:
+        return states[-1]
 
-    assert asyncio.run(asyncio.wait_for(world.connect(), timeout=30)) == "second"
-    assert given_up == ["first"]
+    world = World(notes_its_end, tells_of_the_first)
+
+    assert asyncio.run(asyncio.wait_for(world.connect(connect_s), timeout=30)) == first
 
 
 def test_a_failure_that_is_no_refusal_is_an_error_of_the_program() -> None:
