@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
+from primacy.node.drill import attempts
 from primacy.node.drill.attempts import first_of
 from rehearsal.clients import echo, writer
 from rehearsal.clients.program import text_of
