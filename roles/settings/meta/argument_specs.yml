@@ -363,8 +363,8 @@ argument_specs:
         default: "`none`"
         description:
           - >-
-            `auto`: [settings follow the instance type and the data volume](../reference/sizing.md), `pg_stat_statements` is on, and declared
-            extensions bring their packages and libraries. The inventory's own values win.
+            `auto`: [settings follow the instance type and the data volume](../reference/sizing.md), `pg_stat_statements` is on,
+            and declared extensions bring their packages and libraries. The inventory's own values win.
           - PostgreSQL needs a restart, which `primacy restart --pending` performs.
       primacy_overcommit:
         type: str
