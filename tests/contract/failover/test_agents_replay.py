@@ -44,7 +44,7 @@ def test_a_switchover_waits_for_replay_while_clients_commit(world: World) -> Non
     try:
         db1.sql("CREATE TABLE t AS SELECT generate_series(1, 30000) AS i")
         until(lambda: control.order("switchover-check", to="db2")["would_wait"])
-        done = PrimaryChange(control, commit_and_resume).run("switchover", to="db2")
+        done = PrimaryChange(control, commit_and_resume).run("switchover", to="db2", lose_unlogged_rows=True)
     finally:
         if not shown:
             os.kill(startup, signal.SIGCONT)
