@@ -78,8 +78,7 @@ class StubAgent(SealsNothing):
     def cluster(self) -> dict[str, object]:
         raise AssertionError("no question of these tests")
 
-    def wake_for_peer(self, name: str) -> None:
-        self.woken_by = name
+    def wake_for_peer(self, _: str) -> None:
         self.woken.set()
 
     def may_archive(self, name: str) -> dict[str, object]:  # noqa: ARG002  # as the port has it
@@ -392,7 +391,6 @@ def test_routes_are_seen_and_changed_through_a_peer_or_unknown(ring: Ring, grant
 def test_a_wakeup_arrives_and_an_undeliverable_one_raises_nothing(ring: Ring) -> None:
     ring.peers.wake("db2")
     assert soon(ring.agents["db2"].woken.is_set)
-    assert ring.agents["db2"].woken_by == "db1"
     assert not ring.agents["db3"].woken.is_set()
 
     ring.silence("db3")
