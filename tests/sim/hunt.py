@@ -39,7 +39,7 @@ FIRST_SEEDS |= dict.fromkeys(("C1", "C2", "C3", "C4"), FIRST_LOGICAL_SEED)
 FIRST_SEEDS["N10"] = FIRST_UNLOGGED_SEED
 FIRST_SEEDS["N11"] = SLOW_VOLUME_SEEDS.start
 # These are met once in thousands of seeds, so their search begins near a known one.
-FIRST_SEEDS |= {"n5_leader_takes_no_turn": 3_002_660, "x4_timeline_not_reserved": 3_001_820}
+FIRST_SEEDS["n5_leader_takes_no_turn"] = 3_002_660
 FIRST_SEEDS |= {"d4_stopped_server_still_follows": 22_050, "d4_candidate_while_connecting": 88_420}
 FIRST_SEEDS["p6_removed_claimant_not_asked"] = 1_170
 COLLECT_EVERY = 20  # seeds between two collections of what they left

@@ -131,6 +131,18 @@ def timelines_are_not_shared(h: PairHistory) -> list[str]:
     return [f"{first[number]} and {second[number]}" for number in sorted(first.keys() & second.keys())]
 
 
+def timelines_are_reserved(h: PairHistory) -> list[str]:
+    """The lease names a timeline before a node begins it, because the partner may follow at once (N2, X4)."""
+    found = []
+    for name, own in h.clusters.items():
+        for promotion in own.promotions:
+            items = [write.item for write in own.writes if write.at <= promotion.at]
+            was_paired = all(item.is_paired for item in items if item.epoch >= promotion.epoch - 1)
+            if was_paired and all(item.highest_timeline < promotion.timeline for item in items):
+                found.append(f"{name}: {promotion}")
+    return found
+
+
 def one_loss_makes_no_gap(h: PairHistory) -> list[str]:
     """The writer's gate stays open while only the witness, the peering or the standby cluster is lost."""
     return [
@@ -167,6 +179,7 @@ CHECKS: tuple[Callable[[PairHistory], list[str]], ...] = (
     a_takeover_keeps_what_was_archived,
     no_abandoned_timeline_is_replayed,
     timelines_are_not_shared,
+    timelines_are_reserved,
     one_loss_makes_no_gap,
     orders_succeed_without_faults,
 )
