@@ -28,8 +28,11 @@ def test_no_stale_page_is_left_in_the_reference() -> None:
         "benchmarks.json",
         "benchmarks.md",
         "benchmarks.svg",
+        "cloudwatch.md",
         "ownership.md",
+        "poolers.md",
         "simulated-aws.md",
+        "sizing.md",
     }
 
 
