@@ -145,6 +145,7 @@ def test_the_days_of_old_versions_change_only_when_set_and_other_rules_stay(buck
 def test_the_role_refuses_first_and_then_works_with_the_two_printed_policies(s3, tmp_path):
     settings = {"primacy_cluster": "primacy", "primacy_region": REGION, "primacy_backup": True}
     settings |= {"primacy_backup_copy_bucket": "vault", "primacy_backup_copy_account": int(SECOND_ACCOUNT)}
+    settings |= {"primacy_kms_key": "create"}  # as in the lab's inventory, which the role reads too
     controller = Node(s3.region)
     controller.may(*controller_policy.build(controller_policy.Settings(settings))["Statement"])
     region = Region(s3.region, tmp_path, access_key=controller.keys.access_key)
