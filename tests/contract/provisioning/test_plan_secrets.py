@@ -39,6 +39,8 @@ def test_neither_a_resource_nor_a_refusal_shows_a_value_from_vault(tmp_path: Pat
 
     assert (planned.returncode, refused.returncode) == (0, 1), planned.stderr
     log = Path(refused.stderr.split()[-1]).read_text()
-    for text in (planned.stdout + planned.stderr, refused.stdout + refused.stderr, log):
+    for text in (planned.stdout + planned.stderr, refused.stdout + refused.stderr):
         assert "(hidden)" in text
         assert "sesame" not in text
+    assert "primacy_profile: '$REDACTED$'" in log  # Ansible's own word
+    assert "sesame" not in log
