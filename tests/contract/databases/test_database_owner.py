@@ -38,7 +38,9 @@ __all__ = ["owned", "planted"]
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 Json = dict[str, Any]
-PERMITTED: Any = SimpleNamespace(why_stop=lambda **_: "", term=0, node="db1", has_marks=False)
+PERMITTED: Any = SimpleNamespace(
+    why_stop=lambda **_: "", term=0, node="db1", has_marks=False, marked_until={}
+)
 EXTENSIONS = "SELECT extname, extnamespace::regnamespace::text FROM pg_extension"
 # It works for clients, whose search_path has its table.
 AUDIT = """
