@@ -185,7 +185,7 @@ def test_in_place_only_the_running_version_is_restored(story):
     ):
         with pytest.raises(RestoreRefused) as refused:
             planned(typed)
-        assert refused.value.hint.endswith(f"--from {CLUSTER} --into inventory/NEW {args}")
+        assert refused.value.hint.endswith(f"--from {CLUSTER} --into inventory/NEW {args}`")
 
 
 def test_status_and_list_show_both_versions(story, tmp_path, monkeypatch):
