@@ -99,6 +99,8 @@ def guardrails(boundary: str) -> str:
 class Operator(Region):
     """Has a copy of the example inventory with these settings, at first no backups, and full access."""
 
+    programs = Path(sys.executable).parent
+
     def __init__(self, lab: Lab, place: Path, **settings: Any) -> None:
         super().__init__(lab, place, Path(shutil.copytree(ROOT / "inventory/example", place / "inventory")))
         file = self.inventory / "group_vars/all/cluster.yml"
@@ -157,7 +159,7 @@ class Operator(Region):
 
     def _call(self, program: str, *arguments: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
-            [str(Path(sys.executable).parent / program), *arguments],
+            [str(self.programs / program), *arguments],
             cwd=ROOT,
             env=self.environment(),
             stdin=subprocess.DEVNULL,

@@ -18,7 +18,7 @@ import yaml
 
 from primacy.controller.backup_catch_up import PROBE
 from primacy.node.monitor.cloudwatch import names
-from rehearsal.release import unpack
+from rehearsal.release import LAST, Release, unpack
 from tests.contract.provisioning.account import REGIONS, Account, Key, Snapshot, differences
 from tests.contract.provisioning.operators import EVERY_FEATURE, TAG, VALUE, Operator
 from tests.unit.ec2_lab.api_lab import Lab
@@ -69,6 +69,8 @@ class Upgrader(Operator):
         self.tree = place / "release"
         self.tree.mkdir()
         unpack(release, self.tree)
+        Release(LAST).install()
+        self.programs = Release(LAST).place / ".venv/bin"  # today's Ansible runs no earlier release
         shutil.rmtree(self.inventory)
         shutil.copytree(self.tree / "inventory/example", self.inventory)
         self.sets(**FEATURES[release])
@@ -91,6 +93,7 @@ class Upgrader(Operator):
 
     def upgrades(self) -> None:
         self.tree = ROOT
+        self.programs = Operator.programs
         self.sets(primacy_tags={TAG: VALUE})
 
     def provisions(self) -> int:
