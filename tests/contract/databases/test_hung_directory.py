@@ -55,9 +55,7 @@ def place() -> Iterator[Path]:
 def hung(request: pytest.FixtureRequest, place: Path) -> Iterator[tuple[Server, Future[None]]]:
     """A server with one login that waits. It gets the timeouts only after its start, as from site.yml."""
     if request.param == "ldaps" and any(Path("/usr/lib").glob("*/libldap-2.5.so.0")):
-        pytest.skip(
-            "Debian 12's libldap has no timeout for this handshake (docs/how-to/settings-and-secrets.md)"
-        )
+        pytest.skip("Debian 12's libldap has no timeout for this handshake (docs/concepts/architecture.md)")
     if request.param == "radius" and major_version(newest_bin_dir()) >= 19:
         pytest.skip("PostgreSQL 19 has no RADIUS authentication")
     server, is_udp = Server(place), request.param == "radius"
